@@ -3,25 +3,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import fc from "fast-check";
 
-import { durationMs, escapeControls, escapeControlsInLines, shellWord } from "../../packages/io/src/internal.ts";
-
-test("durations are read as people write them, or not at all", () => {
-  const read = {
-    "30": 30,
-    "0": 0,
-    "1.1s": 1_100,
-    "0.1ms": 1,
-    "30 S": 30_000,
-    "5min": 300_000,
-    "1h30m": 5_400_000,
-    " 1 hour 30 minutes\r": 5_400_000,
-    "7D": 604_800_000,
-  };
-  for (const [text, ms] of Object.entries(read)) assert.equal(durationMs(text), ms, text);
-  for (const text of ["", "s", "-1s", "1h30", "1m30m", "1,5h", "1.2.3", "1e3", "1mo", "1s!", "9".repeat(20)]) {
-    assert.equal(durationMs(text), null, text);
-  }
-});
+import { escapeControls, escapeControlsInLines, shellWord } from "../../packages/io/src/internal.ts";
 
 test("control characters are escaped, and other text stays", () => {
   assert.equal(escapeControls("ä😀\\\u001B[31m\n\t\u009B\u202E\0"), String.raw`ä😀\\u001b[31m\n\t\u009b\u202e\u0000`);

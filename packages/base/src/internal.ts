@@ -155,6 +155,9 @@ export {
   weightOf,
 } from "./value/sealed.ts";
 export { showData } from "./value/show-data.ts";
+export { durationMs } from "./text/parse-duration.ts";
+export { readableText } from "./text/readable-text.ts";
+export { showBytes, showDuration, showTable } from "./text/show.ts";
 export { isDatePrototype, prepareNumber, SpecialValue } from "./value/special-value.ts";
 export { ignoreRejectionsIn } from "./value/stray-promises.ts";
 export { unifyNans } from "./value/unify-nans.ts";

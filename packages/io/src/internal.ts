@@ -1,5 +1,4 @@
 /** Reads the files that users write, replaces files safely, and escapes text for terminals and shells. */
-export { durationMs } from "./duration.ts";
 export { replaceFile, type ReplaceOptions } from "./replace-file.ts";
 export { type InputFile, withInputFile, withScratchFile } from "./scratch-file.ts";
 export { escapeControls, escapeControlsInLines, shellWord } from "./terminal-text.ts";

@@ -1,7 +1,7 @@
 import { constants, isUtf8 } from "node:buffer";
 import { createReadStream, readFileSync } from "node:fs";
 
-import { QuorateError } from "@quorate/base";
+import { QuorateError, showBytes } from "@quorate/base";
 
 /** A line without its line end. */
 export interface InputLine {
@@ -59,7 +59,7 @@ export async function* readLines(
 export async function readInput(file: string, bytesMax: number = constants.MAX_STRING_LENGTH): Promise<string> {
   const lines: string[] = [];
   for await (const { text, endOffset } of readLines(file, bytesMax)) {
-    if (endOffset > bytesMax) throw inputError(inputName(file), 0, `it is larger than ${showMebibytes(bytesMax)}`);
+    if (endOffset > bytesMax) throw inputError(inputName(file), 0, `it is larger than ${showBytes(bytesMax)}`);
     lines.push(text);
   }
   return lines.join("\n");
@@ -135,7 +135,7 @@ class LineSplitter {
     this.#parts.push(part);
     this.#partsBytes += part.length;
     const bytesMax = this.#lineBytesMax;
-    if (this.#partsBytes > bytesMax) throw this.#error(`the line is longer than ${showMebibytes(bytesMax)}`);
+    if (this.#partsBytes > bytesMax) throw this.#error(`the line is longer than ${showBytes(bytesMax)}`);
   }
 
   #takeLine(lineEndBytes: number): InputLine {
@@ -170,8 +170,4 @@ class LineSplitter {
   #error(why: string): QuorateError {
     return inputError(this.#file, this.#number, why);
   }
-}
-
-function showMebibytes(bytes: number): string {
-  return `${Math.round(bytes / 2 ** 20)} MiB`;
 }

@@ -1,3 +1,4 @@
+import { showDuration } from "@quorate/base";
 import type { LiveLock, LiveSlot, LiveTables } from "@quorate/sdk";
 import { byId, element, row, setChildren } from "./dom.ts";
 import { contentOf } from "./nodes-panel.ts";
@@ -45,8 +46,9 @@ function emptyRow(words: string): HTMLTableRowElement {
   return element("tr", {}, element("td", { class: "empty", colspan: "3" }, words));
 }
 
-function formatSeconds(ms: number): string {
-  return `${Math.ceil(ms / 1000)} s`;
+/** In whole seconds, because each new text rebuilds its list. */
+function showTimeLeft(ms: number): string {
+  return `${showDuration(Math.ceil(ms / 1_000) * 1_000)} left`;
 }
 
 const VERB_BY_STATE = { held: "holds it", queued: "waits", revoked: "must release it", lost: "is gone" } as const;
@@ -61,7 +63,7 @@ function showLocks(locks: readonly LiveLock[]): void {
       return {
         state,
         words: `${owner} ${VERB_BY_STATE[state]}`,
-        rest: state === "queued" ? position : `token ${token} · ${formatSeconds(leftMs)} left`,
+        rest: state === "queued" ? position : `token ${token} · ${showTimeLeft(leftMs)}`,
       };
     }),
   }));
@@ -83,7 +85,7 @@ function showLocks(locks: readonly LiveLock[]): void {
 }
 
 function showSessions({ sessions, sessionCount }: LiveTables): void {
-  const content = sessions.map(({ id, owner, leftMs }) => [`Session ${id}`, owner, `${formatSeconds(leftMs)} left`]);
+  const content = sessions.map(({ id, owner, leftMs }) => [`Session ${id}`, owner, showTimeLeft(leftMs)]);
   const hiddenCount = sessionCount - sessions.length;
   if (hiddenCount > 0) content.push([`and ${hiddenCount} more`, "", ""]);
   setChildren(byId("sessions"), content, () =>

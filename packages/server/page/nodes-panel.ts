@@ -1,4 +1,4 @@
-import { nameNodes } from "@quorate/base";
+import { nameNodes, showBytes } from "@quorate/base";
 import type { LiveSlot } from "@quorate/sdk";
 import { byId, element, setText } from "./dom.ts";
 import type { ObservedCluster, ObservedNode, ProcessState } from "./observed.ts";
@@ -189,7 +189,7 @@ function proposerOf({ ballot }: LiveSlot): number {
 
 /** Returns the content of a slot in a few words, or its size if the node has not described it. */
 export function contentOf({ words, bytes }: LiveSlot): string {
-  return words === "" ? `${Math.ceil(bytes / 1024)} KiB` : words;
+  return words === "" ? showBytes(bytes) : words;
 }
 
 function showFacts({ role, facts }: Card, node: ObservedNode, cluster: ObservedCluster): void {
@@ -214,9 +214,8 @@ function showFacts({ role, facts }: Card, node: ObservedNode, cluster: ObservedC
   const lag = isLeader
     ? ""
     : ` · ${slotsBehind <= 3 ? "up to date" : `${slotsBehind.toLocaleString("en")} slots behind`}`;
-  const inMebibytes = (bytes: number): string => `${(bytes / BYTES_PER_MIB).toFixed(0)} MiB`;
   const { logDiskBytes, dataBytes = 0, cacheBytes = 0 } = report;
-  const data = `${inMebibytes(logDiskBytes + dataBytes)} on disk${cacheBytes < BYTES_PER_MIB ? "" : `, ${inMebibytes(cacheBytes)} cached`}`;
+  const data = `${showBytes(logDiskBytes + dataBytes)} on disk${cacheBytes < BYTES_PER_MIB ? "" : `, ${showBytes(cacheBytes)} cached`}`;
   const etcd = report.etcdClients === undefined ? "" : ` · etcd clients: ${report.etcdClients}`;
   setText(
     facts,

@@ -1,4 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
+import { showBytes } from "@quorate/base";
 import { KEYSPACE_MACHINE, showBound } from "@quorate/ranges";
 import type { LiveRange, LiveRanges } from "@quorate/sdk";
 
@@ -56,13 +57,7 @@ export function mapRanges(nodes: readonly NodeRanges[]): readonly Lane[] {
   return lanes.some(({ bytes }) => bytes > 0) ? lanes.filter(({ bytes }) => bytes > 0) : lanes;
 }
 
-export function showSize(bytes: number): string {
-  const power = Math.min(3, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  const value = bytes / 1024 ** power;
-  return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${["B", "KiB", "MiB", "GiB"][power]}`;
-}
-
 export function describeRange({ from, end, group, leader, keys, bytes }: MappedRange): string {
-  const size = `${keys.toLocaleString("en")} keys, ${showSize(bytes)}`;
+  const size = `${keys.toLocaleString("en")} keys, ${showBytes(bytes)}`;
   return `From ${showBound(from)} to ${showBound(end)}: ${size}, in group ${group}, which node ${leader} leads.`;
 }

@@ -1,7 +1,8 @@
+import { showBytes } from "@quorate/base";
 import type { LiveMove } from "@quorate/sdk";
 import { byId, element, setChildren, setText } from "./dom.ts";
 import type { ObservedCluster } from "./observed.ts";
-import { describeRange, type Lane, type MappedRange, mapRanges, showSize } from "./range-map.ts";
+import { describeRange, type Lane, type MappedRange, mapRanges } from "./range-map.ts";
 
 /** Shows the key space: a lane for each machine, and in it a block for each range, as wide as its data. */
 export class RangesPanel {
@@ -60,7 +61,7 @@ export class RangesPanel {
       this.#lanes.set(machine, lane);
       byId("ranges").append(lane);
     }
-    setText(lane.querySelector("small")!, showSize(bytes));
+    setText(lane.querySelector("small")!, showBytes(bytes));
     const strip = lane.lastElementChild as HTMLElement;
     const unused = [...strip.children] as HTMLElement[];
     const blocks = ranges.map((range) => {
@@ -93,12 +94,12 @@ function updateBlock(block: HTMLElement, range: MappedRange): void {
   for (const [name, value] of Object.entries(attributes))
     if (block.getAttribute(name) !== value) block.setAttribute(name, value);
   block.style.flexGrow = (range.share * 100).toFixed(2);
-  setText(block.lastElementChild as HTMLElement, showSize(range.bytes));
+  setText(block.lastElementChild as HTMLElement, showBytes(range.bytes));
 }
 
 function showMove({ from, to, why, bytes, moved }: LiveMove): HTMLElement {
   const total = Math.max(1, bytes, moved);
-  const words = `Group ${from} gives keys to group ${to}, because ${why}: ${showSize(moved)} of ${showSize(total)}`;
+  const words = `Group ${from} gives keys to group ${to}, because ${why}: ${showBytes(moved)} of ${showBytes(total)}`;
   return element(
     "p",
     {},

@@ -1,3 +1,4 @@
+import { showDuration } from "@quorate/base";
 import { describeLoss, type SiteState, type SiteStatus } from "@quorate/placement";
 import { byId, element, setChildren, setText } from "./dom.ts";
 import type { ObservedCluster } from "./observed.ts";
@@ -165,7 +166,7 @@ function roleOf(
     state: "standby",
     facts: [
       isReady ? sync : trouble,
-      lagMs === null ? "Lag: not known." : `Lag: ${(lagMs / 1_000).toFixed(2)} s, ${lagEntries} entries.`,
+      lagMs === null ? "Lag: not known." : `Lag: ${showDuration(lagMs)}, ${lagEntries} entries.`,
       ...ifLost,
     ],
     buttons: isReady ? [["switch-over", "Switch over"]] : [],

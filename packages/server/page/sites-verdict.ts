@@ -1,3 +1,4 @@
+import { showDuration } from "@quorate/base";
 import {
   describeFailover,
   describeRisk,
@@ -71,5 +72,5 @@ function adviseOnStandby(status: StandbyStatus): string {
     return `Start ${primary} again. Too few nodes of ${standby} run for a failover.`;
   if (arbiter === "" || mode === "performance" || failoverAfterMs === 0)
     return `Start ${primary} again, or fail over to ${standby}.`;
-  return `If ${standby} was in sync and reaches the arbiter, it takes over after ${failoverAfterMs / 1_000} s.`;
+  return `If ${standby} was in sync and reaches the arbiter, it takes over after ${showDuration(failoverAfterMs)}.`;
 }

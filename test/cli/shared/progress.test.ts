@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Progress } from "../../../packages/cli/src/shared/progress.ts";
-import { showBytes, showDuration, showShare } from "../../../packages/cli/src/shared/units.ts";
+import { showShare } from "../../../packages/cli/src/shared/units.ts";
 
 function collect(
   isTTY: boolean,
@@ -33,14 +33,6 @@ test("a log file gets a plain line when something has changed, and not too many"
   assert.deepEqual(written, ["a\n", "b\n", "c\n"]);
 });
 
-test("sizes, durations and shares are shown in few characters", () => {
-  assert.deepEqual([0, 1_023, 1_536, 3 * 2 ** 30].map(showBytes), ["0 B", "1023 B", "1.5 KiB", "3.0 GiB"]);
-  assert.deepEqual([400, 59_000, 300_000, 7_200_000, 1e9].map(showDuration), [
-    "0 s",
-    "59 s",
-    "5 min",
-    "2 h",
-    "12 days",
-  ]);
+test("a share is rounded down, so that it is 100 % only at the end", () => {
   assert.deepEqual([showShare([0, 0]), showShare([999, 1_000])], ["0 %", "99 %"]);
 });

@@ -1,7 +1,8 @@
+import { readableText } from "../text/readable-text.ts";
 import { isPersistentMap } from "./map-brand.ts";
 
-const utf8Decoder = new TextDecoder("utf-8", { fatal: true });
 const IDENTIFIER = /^[\p{L}_$][\p{L}\p{N}_$]*$/u;
+/** Stored results have errors that show bytes with these characters in hexadecimal, and a replay must do the same. */
 const UNPRINTABLE = /[^\P{C}\n]/u;
 
 /**
@@ -72,11 +73,7 @@ export function isList(value: object): value is ArrayLike<unknown> & Iterable<un
 }
 
 function showBytes(bytes: Uint8Array): string {
-  try {
-    const text = utf8Decoder.decode(bytes);
-    if (!UNPRINTABLE.test(text)) return JSON.stringify(text);
-  } catch {
-    // These bytes are not text.
-  }
+  const text = readableText(bytes);
+  if (text !== null && !UNPRINTABLE.test(text)) return JSON.stringify(text);
   return `bytes ${Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 }

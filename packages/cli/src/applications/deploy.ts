@@ -1,13 +1,12 @@
 import type { Command } from "commander";
 
-import { QuorateError } from "@quorate/base";
+import { QuorateError, showBytes } from "@quorate/base";
 import { type About, aboutOf, type DeployPlan, type GroupDeploy, readDeploys } from "@quorate/cluster";
 import type { Quorate } from "@quorate/sdk";
 import { type BuiltBundle, bundleApp, deployBundle } from "@quorate/server";
 import { type CommonOptions, parsePath, timeoutOf, withCluster } from "../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../shared/output.ts";
 import { Progress } from "../shared/progress.ts";
-import { showBytes } from "../shared/units.ts";
 
 export interface DeployFlags extends Pick<CommonOptions, "json" | "timeout"> {
   readonly force: boolean;

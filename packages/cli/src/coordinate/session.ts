@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { showDuration } from "@quorate/base";
 import { type ListedSession, SESSION_LIST_MAX, SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
 
 import type { Quorate } from "@quorate/sdk";
@@ -62,15 +63,7 @@ function toRows({ logTimeMs, sessions, owners }: Listing): string[][] {
   return sessions.map(({ id, ttlMs, openedMs, renewedMs }) => {
     const { client = "", locks = [] } = owners.get(id) ?? {};
     const [openMs, sinceRenewalMs] = [logTimeMs - openedMs, logTimeMs - renewedMs];
-    const times = [
-      formatSeconds(openMs),
-      `${formatSeconds(sinceRenewalMs)} ago`,
-      formatSeconds(Math.max(0, ttlMs - sinceRenewalMs)),
-    ];
+    const times = [showDuration(openMs), `${showDuration(sinceRenewalMs)} ago`, showDuration(ttlMs - sinceRenewalMs)];
     return [String(id), client.replace(/\p{Cc}/gu, " ") || "-", ...times, locks.join(" ") || "-"];
   });
-}
-
-function formatSeconds(ms: number): string {
-  return `${(ms / 1_000).toFixed(1)} s`;
 }

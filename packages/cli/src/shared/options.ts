@@ -4,9 +4,9 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 
-import { QuorateError } from "@quorate/base";
+import { durationMs, QuorateError } from "@quorate/base";
 import type { Client } from "@quorate/client";
-import { durationMs, readTextFile } from "@quorate/io";
+import { readTextFile } from "@quorate/io";
 
 import { clientEndpointOf, type ConnectOptions, LOCAL_ENDPOINTS, type Quorate } from "@quorate/sdk";
 import { printMessage } from "./output.ts";

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { QuorateError, showTable } from "@quorate/base";
 import { escapeControls } from "@quorate/io";
 
 /**
@@ -36,14 +36,7 @@ export function printMessage(line: string): void {
 /** Prints a table with a header row and aligned columns. */
 export function printTable(columns: readonly string[], rows: readonly (readonly (string | number)[])[]): void {
   const cells = [columns, ...rows].map((row) => row.map((cell) => safeFor(process.stdout, String(cell))));
-  const widths = columns.map((_, column) => cells.reduce((width, row) => Math.max(width, row[column]!.length), 0));
-  for (const row of cells)
-    print(
-      row
-        .map((cell, column) => cell.padEnd(widths[column]!))
-        .join("  ")
-        .trimEnd(),
-    );
+  process.stdout.write(`${showTable(cells)}\n`);
 }
 
 /** Prints an error to standard error, as one line of text or JSON. */

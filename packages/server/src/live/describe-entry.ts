@@ -1,3 +1,4 @@
+import { readableText } from "@quorate/base";
 import { type Command, KV_NAME, type StoreShape, toPlainCommand } from "@quorate/kv";
 import { LOCK_MACHINE, type LockCommand } from "@quorate/lock";
 import {
@@ -32,8 +33,6 @@ export type DescribeEntry = (entry: Entry) => DescribedEntry;
 const COMMANDS_MAX = 4;
 /** Longest key, value or other part of a description, in characters. */
 const TEXT_LENGTH_MAX = 48;
-
-const utf8 = new TextDecoder();
 
 /** Returns a function that describes entries with commands of these state machines. */
 export function entryDescriber(definitions: readonly MachineDefinition<Shape>[]): DescribeEntry {
@@ -142,8 +141,8 @@ function describeLock(command: LockCommand): string {
 }
 
 function show(value: Uint8Array): string {
-  const text = utf8.decode(value.subarray(0, 4 * TEXT_LENGTH_MAX));
-  return text.includes("\u{fffd}") ? `${value.length} bytes` : shorten(text);
+  const text = readableText(value);
+  return text === null ? `${value.length} bytes` : shorten(text);
 }
 
 function shorten(text: string): string {

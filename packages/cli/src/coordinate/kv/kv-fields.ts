@@ -1,4 +1,4 @@
-import { durationMs } from "@quorate/io";
+import { durationMs } from "@quorate/base";
 import {
   converted,
   type Nullish,

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { QuorateError, showDuration } from "@quorate/base";
 import type { LockClient, LockListing } from "@quorate/lock";
 
 import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
@@ -61,7 +61,7 @@ export async function showForcedReleases(prefix: string, options: CommonOptions)
     ["lock", "ago", "how", "tokens", "from sessions", "by session", "reason"],
     releases.map((release) => [
       release.lock,
-      formatSeconds(logTimeMs - release.logTimeMs),
+      showDuration(logTimeMs - release.logTimeMs),
       release.now ? "at once" : "revoked",
       release.taken.map(([, token]) => token).join(","),
       release.taken.map(([session]) => session).join(","),
@@ -97,14 +97,10 @@ function toRows({ name, occupants, waiters, logTimeMs }: LockListing): (string |
       name,
       state,
       holder || "-",
-      formatSeconds(logTimeMs - startedAtMs),
-      formatSeconds(leftMs),
+      showDuration(logTimeMs - startedAtMs),
+      showDuration(leftMs),
       token || "-",
       session,
     ];
   });
-}
-
-function formatSeconds(ms: number): string {
-  return `${(Math.max(0, ms) / 1_000).toFixed(1)} s`;
 }

@@ -1,6 +1,6 @@
 import { constants } from "node:os";
 
-import { isLaterRefusal, isOutage, QuorateError, waitBriefly } from "@quorate/base";
+import { isLaterRefusal, isOutage, QuorateError, showDuration, waitBriefly } from "@quorate/base";
 import { type HeldLock, JEOPARDY_FRACTION, type LockClient, type LockListing } from "@quorate/lock";
 import { createNodeClock } from "@quorate/log/node";
 import type { CallOptions } from "@quorate/machine";
@@ -230,8 +230,8 @@ function describeBusy(lock: LockClient, name: string, options: CallOptions): Pro
 function describeHolders({ occupants, logTimeMs }: LockListing): string {
   if (occupants.length === 0) return "other clients wait for it";
   const holders = occupants.map(({ value, grantedAtMs }) => {
-    const seconds = Math.round((logTimeMs - grantedAtMs) / 1_000);
-    return `${new TextDecoder().decode(value) || "an unnamed client"} has held it for ${seconds} s`;
+    const held = showDuration(logTimeMs - grantedAtMs);
+    return `${new TextDecoder().decode(value) || "an unnamed client"} has held it for ${held}`;
   });
   return holders.join(", ");
 }

@@ -1,9 +1,9 @@
+import { showDuration } from "@quorate/base";
 import { createNodeClock } from "@quorate/log/node";
 import type { Quorate } from "@quorate/sdk";
 import { type Availability, AvailabilityMeter, countGroups, ninesOf, type Outage } from "./availability.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
-import { showDuration } from "../../shared/units.ts";
 
 /** Runs `quorate bench --availability`. Ctrl-C ends it early, with the result so far. */
 export async function benchAvailability(durationMs: number, options: CommonOptions): Promise<void> {
@@ -17,7 +17,7 @@ export async function benchAvailability(durationMs: number, options: CommonOptio
       ["outage began", "lasted", "calls", "groups", "why"],
       outages.map((outage) => [
         new Date(outage.beganMs).toISOString(),
-        showLength(outage),
+        showDuration(outage.durationMs),
         outage.calls,
         `${outage.groups.length} of ${groups}`,
         outage.error || "slow",
@@ -38,7 +38,7 @@ async function measure(
   const tell = (line: string): void => (options.json ? undefined : printMessage(line));
   tell(`measuring for ${showDuration(durationMs)}; press Ctrl-C for the result so far`);
   const onOutageEnded = (outage: Outage): void =>
-    tell(`an outage of ${showLength(outage)} began at ${new Date(outage.beganMs).toISOString()}`);
+    tell(`an outage of ${showDuration(outage.durationMs)} began at ${new Date(outage.beganMs).toISOString()}`);
   const meter = new AvailabilityMeter({ quorate, clock, groups, onOutageEnded });
   await new Promise<void>((resolve) => {
     const end = (): void => {
@@ -61,8 +61,4 @@ function describeAvailability({ calls, down, skipped, slowestMs }: Availability,
     `The slowest call took ${slowestMs} ms.`,
     ...(skipped > 0 ? [`${skipped} calls were not sent, because this process stood still.`] : []),
   ];
-}
-
-function showLength({ durationMs }: Outage): string {
-  return `${(durationMs / 1_000).toFixed(1)} s`;
 }
