@@ -65,7 +65,7 @@ const MAIN_TOPICS: readonly Omit<Topic, "entryPoint">[] = [
     page: "node",
     title: "The node",
     guide: "guide/embedding.md",
-    names: ["createNode", "NodeOptions", "EmbeddedNode", "QuorateNode", "onLeader", "freePorts"],
+    names: ["createNode", "NodeOptions", "EmbeddedNode", "onLeader", "freePorts"],
   },
   { page: "test-cluster", title: "Test clusters", guide: "guide/client.md", names: ["startTestCluster"] },
   {
@@ -166,7 +166,6 @@ export const RECEIVERS: Readonly<Record<string, string>> = {
   StoreReplica: "replica",
   MachineClient: "machine",
   EmbeddedNode: "node",
-  QuorateNode: "node",
   ClusterMembers: "node.members",
   TestCluster: "cluster",
   ReplicatedSqlite: "db",

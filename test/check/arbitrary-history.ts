@@ -1,4 +1,4 @@
-import { HistoryRecorder, type History, type Scalar, type Value } from "../../packages/check/src/index.ts";
+import { HistoryRecorder, type History, type Scalar, type Value } from "../../packages/check/src/internal.ts";
 import fc from "fast-check";
 
 /** The random choices for one event of a generated history. */

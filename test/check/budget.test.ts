@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CheckError, HistoryRecorder, register } from "../../packages/check/src/index.ts";
+import { CheckError, HistoryRecorder, register } from "../../packages/check/src/internal.ts";
 import { Budget, runInTurns } from "../../packages/check/src/budget.ts";
 import { Search } from "../../packages/check/src/search.ts";
 

@@ -8,7 +8,7 @@ import {
   kv,
   type Operation,
   type RevisionedOperation,
-} from "../../packages/check/src/index.ts";
+} from "../../packages/check/src/internal.ts";
 import fc from "fast-check";
 import { arbitraryLie, arbitraryRun, lieAbout } from "./by-revision/arbitrary-run.ts";
 import { someGuessFits } from "./by-revision/every-guess.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { check, CheckError, HistoryRecorder, kv, type Operation, register } from "../../packages/check/src/index.ts";
+import { check, CheckError, HistoryRecorder, kv, type Operation, register } from "../../packages/check/src/internal.ts";
 
 test("a write of unknown outcome may have happened, at any later time", () => {
   assert.equal(

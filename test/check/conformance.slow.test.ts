@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { check, checkListAppend, readHistory, readTransactions } from "../../packages/check/src/index.ts";
+import { check, checkListAppend, readHistory, readTransactions } from "../../packages/check/src/internal.ts";
 
 /** Known histories with their verdicts. They are stored next to this repository, not in it. */
 const folder = fileURLToPath(new URL("../../../shared/histories/", import.meta.url));

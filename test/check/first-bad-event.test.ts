@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { casRegister, check, HistoryRecorder, register, type Scalar } from "../../packages/check/src/index.ts";
+import { casRegister, check, HistoryRecorder, register, type Scalar } from "../../packages/check/src/internal.ts";
 import fc from "fast-check";
 import { prefixOf } from "../../packages/check/src/history.ts";
 import { arbitraryHistory } from "./arbitrary-history.ts";

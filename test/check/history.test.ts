@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CheckError, HistoryRecorder } from "../../packages/check/src/index.ts";
+import { CheckError, HistoryRecorder } from "../../packages/check/src/internal.ts";
 import { partitionByKey, prefixOf } from "../../packages/check/src/history.ts";
 
 test("calls and known ends are numbered as events, and an unknown end is none", () => {

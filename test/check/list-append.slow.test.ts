@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { assertCoverage } from "../seeded-random.ts";
-import { checkListAppend, readTransactions } from "../../packages/check/src/index.ts";
-import type { ListStep, ListTransaction, Scalar } from "../../packages/check/src/index.ts";
+import { checkListAppend, readTransactions } from "../../packages/check/src/internal.ts";
+import type { ListStep, ListTransaction, Scalar } from "../../packages/check/src/internal.ts";
 
 /** `x+1` appends, `x=12` reads [1, 2]. A leading `!` failed, `?` is unknown. All overlap, but `>` begins after all before. */
 function historyOf(text: string): ListTransaction[] {

@@ -1,4 +1,4 @@
-import { ILLEGAL, type Model, type Operation, type Scalar } from "../../packages/check/src/index.ts";
+import { ILLEGAL, type Model, type Operation, type Scalar } from "../../packages/check/src/internal.ts";
 
 /**
  * Whether the model allows any order of the operations on one key. Tries every order: completed

@@ -8,7 +8,7 @@ import {
   mutex,
   register,
   type Scalar,
-} from "../../packages/check/src/index.ts";
+} from "../../packages/check/src/internal.ts";
 import fc from "fast-check";
 import { Search } from "../../packages/check/src/search.ts";
 import { arbitraryHistory, type Calls } from "./arbitrary-history.ts";

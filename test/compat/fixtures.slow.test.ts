@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { connect, createNode, freePorts, type Quorate, type QuorateNode, restoreSnapshot, saveFolders } from "quorate";
+import { connect, createNode, freePorts, type Quorate, type EmbeddedNode, restoreSnapshot, saveFolders } from "quorate";
 import { type Application, APPLICATION_OPTIONS, readApplicationFacts } from "./fixtures/application.ts";
 import { LIMITS, readFacts } from "./fixtures/facts.ts";
 import { readLogFacts } from "./fixtures/logs.ts";
@@ -40,7 +40,7 @@ async function withNodes(
   cluster: string,
   folder: string,
   ports: readonly number[],
-  use: (client: Quorate, nodes: readonly QuorateNode[]) => Promise<void>,
+  use: (client: Quorate, nodes: readonly EmbeddedNode[]) => Promise<void>,
 ): Promise<void> {
   const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const failures: unknown[] = [];

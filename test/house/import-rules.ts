@@ -370,8 +370,6 @@ const LEGACY_CHOOSERS: Readonly<Record<string, readonly string[]>> = {
   ],
   sim: ["index.ts", "simulate.ts"],
   app: ["machines/app-machine.ts"],
-  kv: ["client/transaction-builder.ts", "client/transaction.ts", "client/watch.ts", "index.ts"],
-  check: ["by-revision.ts", "check.ts", "index.ts"],
 };
 
 function isNode(specifier: string): boolean {

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { KvError } from "@quorate/kv";
 import * as other from "quorate";
-import { lock } from "quorate/lock";
 import * as otherSqlite from "quorate/sqlite";
 import { rateLimiter } from "../../packages/sdk/src/recipes/index.ts";
 import { trackLeadership } from "../../packages/server/src/on-leader.ts";
@@ -26,7 +25,7 @@ test("instanceof works across copies for each exported class, and tells the clas
     for (const [name, type] of Object.entries(await import(`quorate${entry.slice(1)}`)))
       if (isClass(type) && name !== "PersistentMap") pairs.set(name, [source[name], type]);
   }
-  assert.ok(pairs.has("QuorateError") && pairs.has("InvariantError"));
+  assert.ok(pairs.has("QuorateError") && pairs.has("MemoryDisk"));
   for (const [name, [own, built]] of pairs) {
     assert.notEqual(own, built);
     const instance = Object.create(own.prototype);
@@ -48,14 +47,6 @@ test("an error keeps its class when another copy reports that the function has r
   const error = await other.oncePer(q, "job", 60_000, () => q.kv.increment("text")).catch((thrown) => thrown);
   assert.ok(error instanceof KvError && error instanceof other.KvError);
   assert.deepEqual([error.refusal, error.outcome], ["NOT_A_NUMBER", "applied"]);
-});
-
-test("the lock clients of two copies share the claim numbers and the default time limit of a client", async (t) => {
-  const q = (await startCluster(t, { nodes: 1 })).connect({ defaultTimeoutMs: 700 });
-  const locks = lock(q.client, q.process.clock);
-  const [first, second] = [await q.lock.acquire("a"), await locks.acquire("b")];
-  assert.notEqual(first.claim, second.claim);
-  await assert.rejects(locks.acquire("a"), { reason: "lock-held-by-self", message: /within 700 ms/u });
 });
 
 test("registers and rate limiters work on a connection of another copy", async (t) => {

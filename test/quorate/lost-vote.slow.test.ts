@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createNode, freePorts, type QuorateNode } from "quorate";
+import { createNode, freePorts, type EmbeddedNode } from "quorate";
 import { quorate } from "./command.ts";
 
 const BLOCK_BYTES = 4096;
@@ -17,7 +17,7 @@ function damageEnd(data: string): void {
   writeFileSync(join(data, "wal", path!), segment.fill(0xaa, block - BLOCK_BYTES, block + BLOCK_BYTES));
 }
 
-async function read({ endpoint }: QuorateNode, page: string): Promise<string> {
+async function read({ endpoint }: EmbeddedNode, page: string): Promise<string> {
   return (await fetch(`${endpoint.replace("ws", "http")}/${page}`)).text();
 }
 
@@ -25,7 +25,7 @@ test("a node that lost its vote is not ready, and shows the problem until it has
   const data = mkdtempSync(join(tmpdir(), "quorate-lost-vote-"));
   const ports = await freePorts(5);
   const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
-  const start = (id: number): Promise<QuorateNode> =>
+  const start = (id: number): Promise<EmbeddedNode> =>
     createNode({ cluster: "test", id, data: join(data, String(id)), peers });
   const nodes = await Promise.all([1, 2, 3, 4, 5].map(start));
   const areVotesMissing = async (): Promise<boolean> => {

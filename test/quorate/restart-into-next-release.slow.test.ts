@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { connect, createNode, freePorts, fromReducer, QuorateError, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, fromReducer, QuorateError, type EmbeddedNode } from "quorate";
 import { releaseTest } from "../abridged.ts";
 
 type Release = 1 | 2;
@@ -62,7 +62,7 @@ const jobs = (release: Release) =>
 class Nodes {
   readonly #folder = mkdtempSync(join(tmpdir(), "quorate-release-"));
   readonly #peers: ReadonlyMap<number, string>;
-  readonly #running = new Map<number, QuorateNode>();
+  readonly #running = new Map<number, EmbeddedNode>();
   readonly failures: QuorateError[] = [];
 
   constructor(ports: readonly number[]) {
@@ -102,7 +102,7 @@ class Nodes {
 
   /** Waits until all nodes have applied the entry that brings version 2 of both machines into force. */
   async upgraded(): Promise<void> {
-    const isUpgraded = (node: QuorateNode): boolean => /wallet 2, jobs 2/.test(String(node.status().versions));
+    const isUpgraded = (node: EmbeddedNode): boolean => /wallet 2, jobs 2/.test(String(node.status().versions));
     while (![...this.#running.values()].every(isUpgraded)) await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }

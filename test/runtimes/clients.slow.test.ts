@@ -8,9 +8,10 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { build, type Format } from "esbuild";
-import { createNode, freePorts, type QuorateNode } from "quorate";
+import { createNode, freePorts, type EmbeddedNode } from "quorate";
 import { makeAuthority, makeCertificate } from "../../packages/cli/src/security/make-certificates.ts";
 import { formatOwnerUri } from "../../packages/net/src/node/tls.ts";
+import { findChunk } from "../quorate/built-internals.ts";
 import { quorate } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
 import { ROOT } from "../runner/find.ts";
@@ -33,7 +34,7 @@ const env = {
   DENO_NO_UPDATE_CHECK: "1",
   DENO_DIR: join(folder, "deno"),
 };
-let node: QuorateNode;
+let node: EmbeddedNode;
 let port: number;
 let token: string;
 
@@ -50,6 +51,9 @@ before(async () => {
   writeFileSync(join(folder, "project/package.json"), "{}");
   symlinkSync(ROOT, join(folder, "project/node_modules/quorate"));
   copyFileSync(join(ROOT, "test/runtimes/program.mjs"), source);
+  const load = (...names: string[]) => `${names[0]}: require(${JSON.stringify(findChunk(...names))}).${names[0]}`;
+  const internals = [load("dialWebSocket"), load("kv", "kvCodecs"), load("lock")];
+  writeFileSync(join(folder, "project/internals.cjs"), `module.exports = { ${internals.join(", ")} };`);
 
   const authority = await makeAuthority("c");
   const ofNode = { name: "node", uri: formatOwnerUri("c", { node: 1 }), hosts: ["localhost"], days: 30 };

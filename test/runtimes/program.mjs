@@ -3,12 +3,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, QuorateError } from "quorate";
 import { createClient } from "quorate/client";
-import { kv } from "quorate/kv";
 import { connect as connectLite, QuorateError as LiteError } from "quorate/lite";
-import { lock } from "quorate/lock";
 import { createNodeClock } from "quorate/log/node";
-import { dialWebSocket } from "quorate/net/node";
+import internals from "./internals.cjs";
 
+const { dialWebSocket, kv, lock } = internals;
 const { port, token, folder, name, timeoutMs } = JSON.parse(process.argv[2]);
 const endpoints = [`wss://localhost:${port}`];
 const clock = createNodeClock();

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { createNode, freePorts, type QuorateNode } from "quorate";
+import { createNode, freePorts, type EmbeddedNode } from "quorate";
 import { connect, type QuorateLite } from "quorate/lite";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { bundleForBrowser } from "./browser-bundle.ts";
@@ -23,7 +23,7 @@ const site = createServer(({ url }, response) => {
 let origin: string;
 let folder: string;
 let endpoints: string[];
-let nodes: QuorateNode[];
+let nodes: EmbeddedNode[];
 let other: QuorateLite;
 let browser: Browser;
 

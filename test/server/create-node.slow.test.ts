@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { connect, createNode, freePorts, type NodeOptions, QuorateError, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, type NodeOptions, QuorateError, type EmbeddedNode } from "quorate";
 
 describe("a node in this process", () => {
   let data = "";
@@ -42,7 +42,7 @@ describe("a node in this process", () => {
     const ports = await freePorts(4);
     const at = (index: number): string => `127.0.0.1:${ports[index]}`;
     const old = new Map([1, 2, 3].map((id) => [id, at(id - 1)]));
-    const start = (id: number, peers = old): Promise<QuorateNode> =>
+    const start = (id: number, peers = old): Promise<EmbeddedNode> =>
       createNode({ cluster: "three", id, data: join(data, `three-${id}`), peers });
     const nodes = await Promise.all([1, 2, 3].map((id) => start(id)));
     // The client knows only this endpoint, and learns the current address of the leader from it.
@@ -70,7 +70,7 @@ describe("a node in this process", () => {
     const ports = await freePorts(4);
     const at = (id: number): string => `127.0.0.1:${ports[id - 1]}`;
     const peers = new Map([1, 2, 3].map((id) => [id, at(id)]));
-    const start = (id: number, folder: string, more: Partial<NodeOptions> = {}): Promise<QuorateNode> =>
+    const start = (id: number, folder: string, more: Partial<NodeOptions> = {}): Promise<EmbeddedNode> =>
       createNode({ cluster: "grows", id, data: join(data, folder), peers, ...more });
     const nodes = await Promise.all([1, 2, 3].map((id) => start(id, `grows-${id}`)));
     const quorate = connect([at(1), at(2)]);
@@ -107,7 +107,7 @@ describe("a node in this process", () => {
     // With one of three nodes dead, removing a healthy one would leave a cluster that cannot write.
     await nodes.pop()!.close();
     const leads = nodes.find((one) => one.status().role === "leader")!;
-    const [healthy, dead] = nodes.filter((one) => one !== leads) as [QuorateNode, QuorateNode];
+    const [healthy, dead] = nodes.filter((one) => one !== leads) as [EmbeddedNode, EmbeddedNode];
     await dead.close();
     const remove = { action: "remove", node: healthy.status().node, force: false } as const;
     await assert.rejects(

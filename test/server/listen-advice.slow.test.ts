@@ -6,7 +6,7 @@ import { type ListenOptions, Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { createNode, freePorts, type NodeOptions, type QuorateNode } from "quorate";
+import { createNode, freePorts, type NodeOptions, type EmbeddedNode } from "quorate";
 
 /** @param bind - returns the address at which the system listens for `web2.invalid`, or its error. */
 async function setUp(t: TestContext, bind: () => string | Error) {
@@ -26,7 +26,7 @@ async function setUp(t: TestContext, bind: () => string | Error) {
   const folder = mkdtempSync(join(tmpdir(), "quorate-listen-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const peers = { 1: `web1.invalid:${ports[0]}`, 2: `web2.invalid:${ports[1]}` };
-  const start = (id: number, options: Partial<NodeOptions> = {}): Promise<QuorateNode> =>
+  const start = (id: number, options: Partial<NodeOptions> = {}): Promise<EmbeddedNode> =>
     createNode({
       cluster: "test",
       id,
@@ -40,7 +40,7 @@ async function setUp(t: TestContext, bind: () => string | Error) {
 }
 
 /** A write needs both voters. */
-async function assertHealthy(...starting: Promise<QuorateNode>[]): Promise<void> {
+async function assertHealthy(...starting: Promise<EmbeddedNode>[]): Promise<void> {
   const nodes = await Promise.all(starting);
   try {
     await nodes[0]!.kv.put("key", "value");

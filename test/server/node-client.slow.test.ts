@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { createNode, freePorts, fromReducer, type QuorateNode } from "quorate";
+import { createNode, freePorts, fromReducer, type EmbeddedNode } from "quorate";
 import { writeTokens } from "../quorate/write-tokens.ts";
 import { limitMs } from "../real-time.ts";
 
 const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: (n, _command: null) => [n + 1, n] });
 
-async function startNodes(t: TestContext, count: number, hasTokens = false): Promise<QuorateNode[]> {
+async function startNodes(t: TestContext, count: number, hasTokens = false): Promise<EmbeddedNode[]> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-node-client-"));
   const tokens = join(folder, "tokens.json");
   writeTokens(tokens, []);

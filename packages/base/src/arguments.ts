@@ -168,7 +168,7 @@ export function options(rules: Signature): ArgumentRule {
   return optional(knownFields(allOptional(rules)));
 }
 
-/** @deprecated Use {@link knownFields}. */
+/** Accepts an object with these fields, and refuses any other field. */
 export function exactFields(rules: Signature): ArgumentRule {
   const rule = fields(rules);
   return (value) => {
@@ -179,7 +179,7 @@ export function exactFields(rules: Signature): ArgumentRule {
   };
 }
 
-/** @deprecated Use {@link options}. */
+/** Like {@link exactFields}, but the object and each of its fields may be left out. */
 export function exactOptions(rules: Signature): ArgumentRule {
   return optional(exactFields(allOptional(rules)));
 }

@@ -1,5 +1,3 @@
-import { brandClass } from "./copies.ts";
-
 /** Smallest number of places in a table. */
 const PLACES_MIN = 8;
 /**
@@ -135,9 +133,5 @@ export class IdMap<V extends object | number> {
       this.#ids[place] = ids[index]!;
       this.#values[place] = value;
     }
-  }
-
-  static {
-    brandClass(this, "IdMap");
   }
 }

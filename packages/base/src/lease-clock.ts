@@ -1,4 +1,3 @@
-import { brandClass } from "./copies.ts";
 import type { Clock } from "./clock.ts";
 
 /**
@@ -136,9 +135,5 @@ export class LeaseClock {
     if (uptimeMs > nowMs + this.#sleptMs) this.#sleptMs = uptimeMs - nowMs;
     this.#uptimeDueMs = nowMs - beforeMs > SLOW_READING_MS ? nowMs : nowMs + UPTIME_READING_INTERVAL_MS;
     return nowMs;
-  }
-
-  static {
-    brandClass(this, "LeaseClock");
   }
 }

@@ -4,7 +4,6 @@ import { assignSeenWrites, collectSeenWrites, type PendingWrite, type SeenWrite 
 import { type PlacedOperation, Timeline } from "./by-revision/timeline.ts";
 import { WriteRevisions } from "./by-revision/write-revisions.ts";
 import { CheckError } from "./errors.ts";
-import { type OldRevisionedOperation, toRevisionedOperation } from "./legacy/first-release.ts";
 import type { RevisionedOperation } from "./revisioned-operation.ts";
 import type { Verdict } from "./verdict.ts";
 
@@ -51,8 +50,7 @@ interface KeyOperations {
  * @throws CheckError `BAD_HISTORY` if the fields of an operation contradict each other: see {@link
  * RevisionedOperation}.
  */
-export function checkByRevision(given: readonly (RevisionedOperation | OldRevisionedOperation)[]): RevisionResult {
-  const operations = given.map(toRevisionedOperation);
+export function checkByRevision(operations: readonly RevisionedOperation[]): RevisionResult {
   for (const [index, operation] of operations.entries()) assertSound(operation, index);
   const order = compareWithRealTime(operations);
   if (order.violation !== null) return resultOf(order.violation);

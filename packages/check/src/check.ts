@@ -1,7 +1,6 @@
 import { Budget, runInTurns, STEPS_MAX_DEFAULT } from "./budget.ts";
 import { CheckError } from "./errors.ts";
 import { type FirstBadEvent, firstBadEventOfKey } from "./first-bad-event.ts";
-import { type OldModel, toModel } from "./legacy/first-release.ts";
 import { type History, partitionByKey } from "./history.ts";
 import type { Model } from "./models/model.ts";
 import type { Operation } from "./operation.ts";
@@ -42,8 +41,6 @@ export interface CheckResult {
    * `Operation.returnedAt`. 0 unless the verdict is `not-linearizable`.
    */
   readonly firstBadEventAt: number;
-  /** @deprecated Use `firstBadEventAt`. */
-  readonly firstBadEvent?: number;
   /**
    * Whether it is proven that no earlier return makes the history non-linearizable. `false` if the
    * step budget ran out before this was proven, or if the verdict is `linearizable` or `unknown`.
@@ -81,10 +78,9 @@ export interface CheckResult {
  */
 export function check(
   history: History,
-  givenModel: Model | OldModel,
+  model: Model,
   options: CheckOptions = { stepsMax: STEPS_MAX_DEFAULT },
 ): CheckResult {
-  const model = toModel(givenModel);
   const budget = new Budget(options.stepsMax);
   assertCheckable(history, model);
   const partitions = [...partitionByKey(history.operations)];
@@ -110,7 +106,7 @@ export function check(
     first = bad;
     firstBadKeyIndex = index;
   }
-  const result: CheckResult = {
+  return {
     verdict: first !== null ? "not-linearizable" : verdicts.includes("unknown") ? "unknown" : "linearizable",
     firstBadEventAt: first === null ? 0 : first.returnedAt,
     firstBadEventProven: first !== null && isProven,
@@ -118,7 +114,6 @@ export function check(
     steps: budget.steps,
     keys,
   };
-  return Object.defineProperty(result, "firstBadEvent", { value: result.firstBadEventAt });
 }
 
 /**

@@ -17,25 +17,19 @@
  */
 
 export { STEPS_MAX_DEFAULT } from "./budget.ts";
-export { checkByRevision, type RevisionResult } from "./by-revision.ts";
 export { check, type CheckOptions, type CheckResult, type KeyResult } from "./check.ts";
 export { CheckError, type CheckCode } from "./errors.ts";
 export { type HistoryFormat, readHistory, type ReadHistory, type ReadHistoryOptions } from "./formats/read-history.ts";
 export { readTransactions } from "./formats/read-transactions.ts";
 export { type History, HistoryRecorder } from "./history.ts";
-export type { Anomaly, AnomalyType } from "./list-append/anomaly.ts";
+export type { Anomaly, AnomalyType, CycleType, KeyAnomalyType } from "./list-append/anomaly.ts";
 export { checkListAppend, type ListAppendResult } from "./list-append/check-list-append.ts";
 export type { ListStep, ListTransaction } from "./list-append/transaction.ts";
 export { casRegister } from "./models/cas-register.ts";
 export { kv } from "./models/kv.ts";
-export { MODEL_NAMES, modelByName } from "./models/model-by-name.ts";
 export { ILLEGAL, type Model } from "./models/model.ts";
 export { mutex } from "./models/mutex.ts";
 export { register } from "./models/register.ts";
-export { type Operation, type OperationOutcome, type Scalar, showOperation, type Value } from "./operation.ts";
-export type { RevisionedOperation, ObservationKind } from "./revisioned-operation.ts";
+export type { Operation, OperationOutcome, Scalar, Value } from "./operation.ts";
 export type { Verdict } from "./verdict.ts";
 export type { Witness } from "./witness.ts";
-export type { CycleType, KeyAnomalyType } from "./list-append/anomaly.ts";
-export type { OldModel, OldRevisionedOperation } from "./legacy/first-release.ts";
-export * from "./legacy-exports.ts";

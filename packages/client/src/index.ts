@@ -4,21 +4,22 @@
  *
  * @example
  * ```ts
- * import { createClient } from "quorate/client";
- * import { kv } from "quorate/kv";
+ * import { fromReducer, machineClient } from "quorate";
+ * import { createClient, type Dial } from "quorate/client";
  * import { createNodeClock } from "quorate/log/node";
- * import { dialWebSocket } from "quorate/net/node";
  *
- * const clock = createNodeClock();
- * const seed = Math.floor(Math.random() * 2 ** 53);
- * const client = createClient({ endpoints: ["ws://127.0.0.1:7401"], dial: dialWebSocket({ clock }), clock, seed });
- * await kv(client).put("greeting", "hello");
- * await client.close();
+ * const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: (sum, add: number) => [sum + add, sum] });
+ *
+ * async function addOne(dial: Dial): Promise<void> {
+ *   const seed = Math.floor(Math.random() * 2 ** 53);
+ *   const client = createClient({ endpoints: ["node-1"], dial, clock: createNodeClock(), seed });
+ *   await machineClient(client, counter).call(1);
+ *   await client.close();
+ * }
  * ```
  * @packageDocumentation
  */
 
-export type { GroupMap, KeyRange, PositionRange } from "@quorate/ranges";
 export type {
   CallFrame,
   ClientFrame,
@@ -46,13 +47,11 @@ export type {
   SnapshotFrame,
   SnapshotPartFrame,
 } from "./connections/dial.ts";
-export { DIRECT_ROUTE } from "./connections/dial.ts";
 export type { GroupCallers, KeyLocation } from "./groups/group-callers.ts";
 export type { Client } from "./client-interface.ts";
 export { createClient } from "./client.ts";
 export type { ClientOptions } from "./client-options.ts";
-export { CLIENT_LIMITS, type ClientLimits, SESSION_TTL_MS } from "./limits.ts";
-export { type EndpointStatus } from "./connections/link.ts";
+export type { ClientLimits } from "./limits.ts";
+export type { EndpointStatus } from "./connections/link.ts";
 export type { SnapshotPart, SnapshotPlace } from "./groups/endpoint-requests.ts";
 export type { ReplicaReport } from "./connections/replica-report.ts";
-export * from "./legacy-exports.ts";

@@ -12,6 +12,9 @@
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
 export * from "./index.ts";
+export type { GroupMap, KeyRange, PositionRange } from "@quorate/ranges";
+export { DIRECT_ROUTE } from "./connections/dial.ts";
+export { CLIENT_LIMITS, SESSION_TTL_MS } from "./limits.ts";
 export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
 export { LEFT_BEHIND } from "./connections/endpoints.ts";

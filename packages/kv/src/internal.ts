@@ -1,5 +1,34 @@
 /** For the other packages of the workspace: users cannot import this file. ../README.md has a map of the package. */
-export * from "./index.ts";
+export {
+  type KvRange,
+  KvEntry,
+  type KvReadOptions,
+  type LifetimeOptions,
+  type PutOptions,
+  type RangeOptions,
+  type Value,
+} from "./client/entry.ts";
+export { KvError } from "./client/errors.ts";
+export type { FollowedChange, FollowedMap, FollowOptions } from "./client/followed-map.ts";
+export type { BoundWriteResult, Kv, KvPage, KvRead, KvStatus, WriteResult } from "./client/kv.ts";
+export { kv } from "./client/kv-client.ts";
+export type {
+  Compared,
+  Comparisons,
+  Condition,
+  ExpectedState,
+  Operation,
+  OperationResult,
+  Operations,
+  RangeOperationOptions,
+  TransactionResult,
+} from "./client/transaction.ts";
+export { compare, operation, TransactionBuilder } from "./client/transaction-builder.ts";
+export { type KvChange, KvWatch, type KvWatchEvent, type WatchOptions } from "./client/watch.ts";
+export type * from "./machine/command.ts";
+export { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
+export { KV_NAME } from "./machine/machine.ts";
+export { kvMachine } from "./store-machine.ts";
 export { textOfValue } from "./client/entry.ts";
 export { toKvError } from "./client/errors.ts";
 export { etcdCodecs, LEASE_SECONDS_MAX, storeCodecs } from "./etcd/codecs.ts";

@@ -44,14 +44,8 @@ export const KV_VERSION = 4;
  *
  * @param limits - limits that differ from `KV_LIMITS`. They must be equal on all replicas.
  */
-export function kvMachine(
-  limits: Partial<KvLimits> & {
-    /** @deprecated Use `progressIntervalRevisions`. */
-    readonly progressRevisions?: number;
-  } = {},
-): MachineDefinition<KvShape> {
-  const { progressRevisions = KV_LIMITS.progressIntervalRevisions, ...given } = limits;
-  const allLimits = { ...asKnobs("kv", KV_LIMITS), progressIntervalRevisions: progressRevisions, ...given };
+export function kvMachine(limits: Partial<KvLimits> = {}): MachineDefinition<KvShape> {
+  const allLimits = { ...asKnobs("kv", KV_LIMITS), ...limits };
   const definition: ExtendedDefinition<StoreShape> = {
     name: KV_NAME,
     version: KV_VERSION,

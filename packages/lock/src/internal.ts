@@ -1,5 +1,29 @@
 /** For the other packages of the workspace: users cannot import this file. ../README.md has a map of the package. */
-export * from "./index.ts";
+export { type Election, election, type Leadership } from "./client/election.ts";
+export { Fence, type FenceOptions } from "./client/fence.ts";
+export { HeldLock, type HeldLockState } from "./client/held-lock.ts";
+export { DELAY_MS_DEFAULT, lock, type LockClientOptions } from "./client/lock.ts";
+export type {
+  AcquireOptions,
+  ForceOptions,
+  IfAvailableOptions,
+  LockClient,
+  LockListing,
+} from "./client/lock-client.ts";
+export type { ClaimState, LockMode, Want } from "./machine/claim.ts";
+export type { ForcedClaim, LockCommand, LockRefusal, LockResult } from "./machine/command.ts";
+export type { Leader } from "./machine/election.ts";
+export { LOCK_MACHINE, lockMachine, type LockShape } from "./machine/machine.ts";
+export type {
+  AuditEntry,
+  DescribedClaim,
+  DescribedLock,
+  LockAnswer,
+  LockEvent,
+  LockQuery,
+  LockWatch,
+} from "./machine/query.ts";
+export type { ClaimStatus } from "./machine/status.ts";
 export { interruptHolder, JEOPARDY_FRACTION } from "./client/held-lock.ts";
 export { isCountedLock, LOCK_WAIT_BOUNDS_MS, LockCounts } from "./machine/counts.ts";
 export { countingLockMachine } from "./machine/machine.ts";

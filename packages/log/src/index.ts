@@ -20,11 +20,10 @@
  */
 
 export type { Disk, DiskFile, Done } from "./disk/disk.ts";
-export { KEEP_ALL, LOSE_ALL, MemoryDisk } from "./disk/memory-disk.ts";
+export { MemoryDisk, type PowerLoss, type MemoryDiskOptions, type UnsyncedChange } from "./disk/memory-disk.ts";
 export type { DiskFault, DiskOperation } from "./disk/disk-fault.ts";
-export type { PowerLoss, MemoryDiskOptions, UnsyncedChange } from "./disk/memory-disk.ts";
 export type { SyncedBytes } from "./disk/memory-file.ts";
-export { type Identity } from "./host/identity.ts";
+export type { Identity } from "./host/identity.ts";
 export { createHost } from "./host/host.ts";
 export type { DiskUse, FailedGroup, Host, HostStatus, StoredGroup } from "./host/host-interface.ts";
 export type { DataStatus } from "./host/upkeep/upkeep.ts";
@@ -46,9 +45,8 @@ export type { PendingUpgrade } from "./replica/apply/upgrades.ts";
 export type { ReplicaObserver } from "./replica/context/replica-observer.ts";
 export type { SnapshotProgress } from "./transfer/receive.ts";
 export { SNAPSHOT_DEFAULTS, type SnapshotLimits } from "./store/limits.ts";
-export { type MissingGroup, type SavedNote, type SavedSnapshot } from "./store/saved-snapshot.ts";
-export { memoryNetwork } from "./transport/memory-transport.ts";
-export type { FramePart, FrameSchedule, MemoryNetwork } from "./transport/memory-transport.ts";
+export type { SavedNote } from "./store/saved-snapshot.ts";
+export { memoryNetwork, type FramePart, type FrameSchedule, type MemoryNetwork } from "./transport/memory-transport.ts";
 export type {
   Announcement,
   DigestReport,
@@ -57,41 +55,18 @@ export type {
   LeaderClaim,
   NodeAddress,
   NodeHeartbeat,
-  OldCopy,
   PeerMessage,
   Relay,
   SnapshotChunk,
   SnapshotWanted,
   Transport,
+  IdleTime,
+  IdleTimesReport,
+  TimelineName,
 } from "./transport/transport.ts";
 export type { SnapshotHead } from "./wal/group-log.ts";
-export type { GroupSummary } from "./wal/group-summary.ts";
-export {
-  type FoundRecord,
-  type StoredRecord,
-  type BornRecord,
-  type PromisedLostRecord,
-  type VouchRecord,
-  type TrimRecord,
-} from "./wal/record-codec.ts";
-export { type WrittenRecords } from "./wal/written-records.ts";
+export type { StoredRecord, BornRecord, PromisedLostRecord, VouchRecord, TrimRecord } from "./wal/record-codec.ts";
 export { WAL_DEFAULTS, type WalLimits } from "./wal/limits.ts";
 export type { WalFault } from "./wal/recovered.ts";
-export type {
-  AuditReport,
-  BytesWanted,
-  Details as AuditDetails,
-  DetailsWanted as AuditDetailsWanted,
-  FaultMessage,
-  LentBytes,
-  Progress as ApplyProgress,
-  Ruling,
-  StateDigest,
-  Step,
-} from "./transport/fault-messages.ts";
-export type { IdleTime, IdleTimesReport } from "./transport/transport.ts";
-
+export type { AuditReport, BytesWanted, FaultMessage, LentBytes, StateDigest } from "./transport/fault-messages.ts";
 export type { ReplicaHoldings, Timeline, Timelines } from "./host/timeline.ts";
-export type { TimelineName } from "./transport/transport.ts";
-export type { OldMemoryDiskOptions } from "./disk/memory-disk.ts";
-export * from "./legacy-exports.ts";

@@ -17,49 +17,30 @@
  * @packageDocumentation
  */
 
-export type { PositionRange } from "@quorate/ranges";
-export { type Activation } from "./contract/batch.ts";
-export type { Caller, CallOptions, ReadLevel, ReadOptions, Reply, SessionLease, Settled } from "./contract/caller.ts";
+export type { Activation } from "./contract/batch.ts";
 export {
   type Check,
-  checkBoolean,
-  checkBytes,
-  type Checked,
-  checkInt,
-  checkKinds,
-  checkList,
-  checkNull,
-  checkNullable,
-  checkNumber,
-  checkOneOf,
-  checkText,
-  checkTuple,
+  type Clock,
+  type Codec,
+  type Code,
+  type RequestId,
+  type LeaseClock,
+  type LiteralHint,
+  type Literals,
+  type Uninferred,
+  cbor,
+  decodeCbor,
+  encodeCbor,
+  type MapBound,
+  type MapKey,
+  type MapRange,
+  PersistentMap,
+  type Encodable,
+  type RequiresEncodable,
 } from "@quorate/base";
-export type { AsyncClosable } from "@quorate/base";
-export { type Clock } from "@quorate/base";
-export { type Codec, SizeExceeded } from "@quorate/base";
-export type { Composite, Settlement, SupportedMachine } from "./contract/composite.ts";
+export type { Composite, Settlement, SupportedMachine, FrozenMachine, MachineHistory } from "./contract/composite.ts";
 export type { ComposeOptions, MachineFault } from "./step/compose-options.ts";
 export { compose } from "./compose/compose.ts";
-export {
-  type Code,
-  type CodeEntry,
-  codeEntry,
-  codes,
-  type Detail,
-  type Outcome,
-  QuorateError,
-  type Reason,
-  type RequestId,
-} from "@quorate/base";
-export {
-  type KeyedAskQuery,
-  type KeyedListQuery,
-  type KeyedMachineDefinition,
-  type KeyedShape,
-} from "./rooms/keyed/definition.ts";
-export { keyed } from "./rooms/keyed/keyed.ts";
-export { LeaseClock, type LeaseTime } from "@quorate/base";
 export { recordImage, recordRestore } from "./contract/record-image.ts";
 export type {
   NextState,
@@ -75,8 +56,6 @@ export type {
   RoomTarget,
   RoomView,
 } from "./rooms/reducer/definition.ts";
-export type { LiteralHint, Literals, Uninferred } from "@quorate/base";
-export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./rooms/reducer/replies.ts";
 export { fromReducer } from "./rooms/reducer/from-reducer.ts";
 export {
   type OpenResult,
@@ -86,7 +65,7 @@ export {
   sessionResults,
   type SettleResult,
 } from "./session/command.ts";
-export { SESSION_LIMITS, type SessionLimits } from "./session/limits.ts";
+export type { SessionLimits } from "./session/limits.ts";
 export type {
   At,
   Image,
@@ -100,31 +79,20 @@ export type {
   StateHistory,
   StateMachine,
   Watcher,
+  EnterKey,
+  PostponeFailure,
+  Sharding,
 } from "./contract/state-machine.ts";
-export { cbor, decodeCbor, encodeCbor } from "@quorate/base";
-export { type MapBound, type MapKey, type MapRange, PersistentMap } from "@quorate/base";
-export type { Encodable, RequiresEncodable } from "@quorate/base";
-export { machineAddress } from "./contract/versions.ts";
 export type { WatchCallOptions } from "./contract/caller.ts";
-export type { FrozenMachine, MachineHistory } from "./contract/composite.ts";
 export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
 export type { BatchPlace, CallTracer, MachineCall, MachineWork } from "./contract/machine-calls.ts";
-export type { EnterKey, PostponeFailure, Sharding } from "./contract/state-machine.ts";
 export type { Span } from "@quorate/ranges";
 export type { Access, Draft, Forward, Measured, OwnedRanges, Shardable } from "./contract/shardable.ts";
-export {
-  PARTICIPANT,
-  type Participant,
-  type PlannedCommand,
-  type ReadCheck,
-  type Transactional,
-  type TransactionScope,
+export type {
+  Participant,
+  PlannedCommand,
+  ReadCheck,
+  Transactional,
+  TransactionScope,
 } from "./contract/participant.ts";
-export type { KeyedOptions } from "./rooms/keyed/definition.ts";
-export { refuse } from "./contract/refuse.ts";
-export { failReplica } from "./contract/replica-failure.ts";
-
 export type { TimelineStart } from "./compose/timeline.ts";
-export type { DueKey } from "@quorate/base";
-
-export * from "./legacy-exports.ts";

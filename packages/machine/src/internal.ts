@@ -12,6 +12,48 @@
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
 export * from "./index.ts";
+export type { PositionRange } from "@quorate/ranges";
+export type { Caller, CallOptions, ReadLevel, ReadOptions, Reply, SessionLease, Settled } from "./contract/caller.ts";
+export {
+  checkBoolean,
+  checkBytes,
+  type Checked,
+  checkInt,
+  checkKinds,
+  checkList,
+  checkNull,
+  checkNullable,
+  checkNumber,
+  checkOneOf,
+  checkText,
+  checkTuple,
+  type AsyncClosable,
+  SizeExceeded,
+  type CodeEntry,
+  codeEntry,
+  codes,
+  type Detail,
+  type Outcome,
+  QuorateError,
+  type Reason,
+  LeaseClock,
+  type LeaseTime,
+  type DueKey,
+} from "@quorate/base";
+export type {
+  KeyedAskQuery,
+  KeyedListQuery,
+  KeyedMachineDefinition,
+  KeyedShape,
+  KeyedOptions,
+} from "./rooms/keyed/definition.ts";
+export { keyed } from "./rooms/keyed/keyed.ts";
+export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./rooms/reducer/replies.ts";
+export { SESSION_LIMITS } from "./session/limits.ts";
+export { machineAddress } from "./contract/versions.ts";
+export { PARTICIPANT } from "./contract/participant.ts";
+export { refuse } from "./contract/refuse.ts";
+export { failReplica } from "./contract/replica-failure.ts";
 export {
   type Batch,
   type BatchCommand,

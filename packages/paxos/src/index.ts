@@ -15,7 +15,7 @@
  * @packageDocumentation
  */
 
-export { type Ballot, NO_BALLOT, NODE_MAX, ballotOf, nextBallot, nodeOf, roundOf, showBallot } from "./ballot.ts";
+export { type Ballot, ballotOf } from "./ballot.ts";
 export { type EngineConfig, type EngineLimits, ENGINE_DEFAULTS } from "./config.ts";
 export { createEngine } from "./create-engine.ts";
 export type { Engine, MemberChangeOptions, OrderOptions, ProposeResult, Refusal, RemainingInputs } from "./engine.ts";
@@ -27,21 +27,54 @@ export {
   takesEffect,
   orderStateAfter,
 } from "./entry.ts";
-export { type EngineEvent, type IgnoreReason } from "./output/events.ts";
-export { type MembershipEpoch, type Member, type Members, type QuorumRule, MAJORITY } from "./membership/members.ts";
-export type { StandbyMode, StandbyTerms } from "./membership/members.ts";
+export type { EngineEvent, IgnoreReason } from "./output/events.ts";
+export {
+  type MembershipEpoch,
+  type Member,
+  type Members,
+  type QuorumRule,
+  MAJORITY,
+  type StandbyMode,
+  type StandbyTerms,
+} from "./membership/members.ts";
 export type { StandbyProgress, SyncMark } from "./standby/standby-wait.ts";
 export type { KnownMembers, LogEnd, LogTail, Takeover } from "./standby/takeover.ts";
-export * from "./message.ts";
+export type {
+  Sender,
+  PreVote,
+  PreVoteAnswer,
+  Prepare,
+  PromiseMessage,
+  Reject,
+  Accept,
+  Accepted,
+  Heartbeat,
+  HeartbeatAnswer,
+  Fetch,
+  Learn,
+  ReadRequest,
+  ReadBound,
+  Resign,
+  Message,
+} from "./message.ts";
 export type { NodeReport } from "./node-report.ts";
 export type { Damage, Output, ReadAnswer, Send, Supply } from "./output/output.ts";
-export * from "./acceptor/record.ts";
-export { checkMembers, decodeMembers, encodeMembers } from "./membership/members-codec.ts";
-export { type Quorum, VOTERS_MAX, quorumOf } from "./quorum/quorum.ts";
+export {
+  type PromisedRecord,
+  type AcceptedRecord,
+  type MembersRecord,
+  type ChosenRecord,
+  type FaultyRecord,
+  type HeardRecord,
+  type HeardPeer,
+  type LeaseRecord,
+  type DurableRecord,
+  type DurableState,
+  emptyDurableState,
+} from "./acceptor/record.ts";
+export { type Quorum, quorumOf } from "./quorum/quorum.ts";
 export { ChosenLog } from "./hosting/chosen-log.ts";
 export { decodeMessage, decodeRecords, encodeMessage, encodeRecords, type WriteUnit } from "./hosting/codec.ts";
 export { restoreState } from "./hosting/restore-state.ts";
-export { InvariantError } from "./invariants.ts";
 export { SynodAcceptor, type SynodPromise, SynodProposer, type SynodVote } from "./synod/synod.ts";
 export type { IsQuorum, PhaseQuorums } from "./quorum/is-quorum.ts";
-export * from "./legacy-exports.ts";

@@ -1,5 +1,9 @@
 /** For the other packages of the workspace: users cannot import this file. ../README.md has a map of the package. */
 export * from "./index.ts";
+export { NO_BALLOT, NODE_MAX, nextBallot, nodeOf, roundOf, showBallot } from "./ballot.ts";
+export { checkMembers, decodeMembers, encodeMembers } from "./membership/members-codec.ts";
+export { VOTERS_MAX } from "./quorum/quorum.ts";
+export { InvariantError } from "./invariants.ts";
 export { slotsAheadMax } from "./config.ts";
 export { ElectionTimeout } from "./election/election-timeout.ts";
 export { ENTRY_OVERHEAD_BYTES, NO_BYTES } from "./entry.ts";

@@ -1,5 +1,3 @@
-import { brandClass } from "./brand-class.ts";
-
 /**
  * Thrown when an invariant of the engine is violated. The engine must not be used any more. The
  * cause is a defect in this code or in its host, never a message from a peer.
@@ -8,10 +6,6 @@ export class InvariantError extends Error {
   constructor(sentence: string) {
     super(`invariant violated: ${sentence}`);
     this.name = "InvariantError";
-  }
-
-  static {
-    brandClass(this, "InvariantError");
   }
 }
 

@@ -35,7 +35,7 @@ export {
 export { fromReducer, keyed, PersistentMap, queue, refuse, room, table, typed } from "@quorate/sdk/client-exports";
 
 // Run a node in your process.
-export { createNode, type EmbeddedNode, type NodeOptions, onLeader, type QuorateNode } from "@quorate/server";
+export { createNode, type EmbeddedNode, type NodeOptions, onLeader } from "@quorate/server";
 
 // Test against real nodes.
 export { startTestCluster, type TestCluster } from "./test-cluster.ts";
@@ -78,5 +78,3 @@ export type { Replica } from "@quorate/log";
 export { type MemoryLimits, NODE_LIMITS, type NodeLimits, type RangeLimits, type RunnerLimits } from "@quorate/server";
 export type { LogLimits, SnapshotLimits, WalLimits } from "@quorate/log";
 export type { PerClientLimits } from "@quorate/net";
-
-export * from "./legacy-exports.ts";

@@ -16,7 +16,6 @@ import {
   connectLiteFrom,
   type ConnectArgument,
   type ConnectOptions,
-  type DynamicConnectOptions,
   LOCAL_ENDPOINTS,
   type QuorateLite,
 } from "@quorate/sdk";
@@ -37,9 +36,9 @@ export * from "@quorate/sdk/lite-exports";
  * ```
  * @function
  */
-export const connect: {
-  // The parameters of a method are bivariant, so a mock need not take `DynamicConnectOptions`.
-  connect(options?: ConnectOptions | DynamicConnectOptions | readonly string[] | string): QuorateLite;
-}["connect"] = (options: ConnectArgument = LOCAL_ENDPOINTS, ...surplus: unknown[]): QuorateLite => {
+export const connect: (options?: ConnectOptions | readonly string[] | string) => QuorateLite = (
+  options: ConnectArgument = LOCAL_ENDPOINTS,
+  ...surplus: unknown[]
+): QuorateLite => {
   return connectInNode((platform, given) => connectLiteFrom(platform, given, surplus), options);
 };

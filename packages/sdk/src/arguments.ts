@@ -1,5 +1,5 @@
 import { argument, type Signature } from "@quorate/base";
-import type { DynamicConnectOptions } from "./connect-options.ts";
+import type { ConnectOptions } from "./connect-options.ts";
 
 const { anyOf, callback, duration, flag, knownFields, listOf, optional, text, wholeNumber } = argument;
 
@@ -9,7 +9,7 @@ export type Rules<T> = { readonly [K in keyof Required<T>]: argument.ArgumentRul
 export const clusterNameRule: argument.ArgumentRule = text(1, 64);
 export const endpointRule: argument.ArgumentRule = text(1);
 
-const connectRules: Rules<DynamicConnectOptions> = {
+const connectRules: Rules<ConnectOptions> = {
   endpoints: listOf(endpointRule, 1),
   cluster: optional(clusterNameRule),
   sessionTtlMs: optional(wholeNumber(1)),

@@ -1,6 +1,6 @@
 import { dialOver } from "@quorate/net";
 import { browserPlatform } from "./browser-platform.ts";
-import type { ConnectArgument, ConnectOptions, DynamicConnectOptions } from "./connect-options.ts";
+import type { ConnectArgument, ConnectOptions } from "./connect-options.ts";
 import { connectFrom } from "./connect-from.ts";
 import type { Quorate } from "./connection.ts";
 
@@ -14,9 +14,9 @@ export * from "./client-exports.ts";
  * @throws QuorateError `BAD_OPTION` for a malformed endpoint. If no replica can be reached, later
  * calls throw `NO_REPLICA`, which lists each endpoint and why it failed.
  */
-export const connect: {
-  // The parameters of a method are bivariant, so a mock need not take `DynamicConnectOptions`.
-  connect(options: ConnectOptions | DynamicConnectOptions | readonly string[] | string): Quorate;
-}["connect"] = (options: ConnectArgument, ...surplus: unknown[]): Quorate => {
+export const connect: (options: ConnectOptions | readonly string[] | string) => Quorate = (
+  options: ConnectArgument,
+  ...surplus: unknown[]
+): Quorate => {
   return connectFrom(browserPlatform(dialOver), options, surplus);
 };

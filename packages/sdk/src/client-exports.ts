@@ -2,7 +2,7 @@
  * The exports that Node and browsers share: all that a client needs, including every type that
  * appears in a signature of `connect()`.
  */
-export { type ConnectOptions, type DynamicConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
+export { type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
 export type { Quorate } from "./connection.ts";
 export * from "./recipes/index.ts";
 export {
@@ -188,6 +188,22 @@ export {
   type Value,
   type WatchOptions,
   type WriteResult,
+} from "@quorate/kv";
+// The commands behind `Operation` and `Condition`.
+export type {
+  Append,
+  ChangeCause,
+  CompareAndSet,
+  ComparedNumber,
+  CompareKey,
+  Delete,
+  Expected,
+  Increment,
+  KeyRange,
+  KeyTuple,
+  Put,
+  RangeRead,
+  Transaction as KvTransaction,
 } from "@quorate/kv";
 export type {
   Client,

@@ -38,9 +38,14 @@ export interface ConnectOptions {
   /**
    * The token that gives this client its rights. `quorate token add` prints it. A client with a
    * token uses TLS for addresses on other machines, unless they begin with `ws://`. By default, the
-   * client has no token. `connect` also takes a function: see `DynamicConnectOptions`.
+   * client has no token.
+   *
+   * A function lets a running client take a new token: the client calls it for each new connection. If the function
+   * throws, returns no token, or takes more than 10 s, only that connection fails. The client passes the reason to
+   * `onWarning`, and retries with backoff. Idempotency keys and schedules stay in the scope of the first token that a
+   * node has accepted.
    */
-  readonly token?: string;
+  readonly token?: string | (() => string | PromiseLike<string>);
   /**
    * Folder with the certificates for TLS in PEM format. `quorate certs` makes such a folder. If
    * this option is set, all connections use TLS. It is not available in browsers.
@@ -60,20 +65,8 @@ export interface ConnectOptions {
   readonly onWarning?: (message: string) => void;
 }
 
-/** Options of `connect` whose `token` may be a function, so that a running client can take a new token. */
-export interface DynamicConnectOptions extends Omit<ConnectOptions, "token"> {
-  /**
-   * A token, or a function that returns the current one. The client calls the function for each new connection.
-   *
-   * If the function throws, returns no token, or takes more than 10 s, only that connection fails. The client passes
-   * the reason to `onWarning`, and retries with backoff. Idempotency keys and schedules stay in the scope of the first
-   * token that a node has accepted.
-   */
-  readonly token?: string | (() => string | PromiseLike<string>);
-}
-
 /** The argument of `connect`: options, or only the endpoints. */
-export type ConnectArgument = DynamicConnectOptions | readonly string[] | string;
+export type ConnectArgument = ConnectOptions | readonly string[] | string;
 
 /** The endpoints of the cluster that `quorate up` starts. */
 export const LOCAL_ENDPOINTS: readonly string[] = [7401, 7402, 7403].map((port) => `ws://127.0.0.1:${port}`);

@@ -22,7 +22,7 @@ export interface KvConnection {
 
 export const ID_LENGTH = 24;
 
-/** By `client`, which also the copy of a connection in a `QuorateNode` has. */
+/** By `client`, which also the copy of a connection in an `EmbeddedNode` has. */
 const partsByClient = /* @__PURE__ */ sharedInRelease("connectionParts", new WeakMap<Client, ConnectionParts>());
 
 export function attachParts(client: Client, clock: Clock, seed: number, onWarning: (message: string) => void): void {

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/base";
-import type { DynamicConnectOptions } from "./connect-options.ts";
+import type { ConnectOptions } from "./connect-options.ts";
 
 const ADDRESS_PATTERN =
   /^(?:(?<scheme>wss?):\/\/)?(?:\[(?<six>[0-9a-f:.%]+)\]|(?<name>[^\s:/@?#[\],]+))(?::(?<port>\d{1,5}))?(?<path>\/[^\s?#,]*)?$/i;
@@ -38,10 +38,7 @@ export function endpointOf(address: string, defaultScheme: "ws" | "wss" = "ws"):
  * client uses TLS (`wss:`) in two cases: it has certificates, or it has a token and the address is
  * on another machine. Without TLS, others on the network could read the token.
  */
-export function clientEndpointOf(
-  address: string,
-  { tls, token }: Pick<DynamicConnectOptions, "tls" | "token">,
-): string {
+export function clientEndpointOf(address: string, { tls, token }: Pick<ConnectOptions, "tls" | "token">): string {
   const needsTls = tls !== undefined || (token !== undefined && !isLoopback(address));
   return endpointOf(address, needsTls ? "wss" : "ws");
 }
@@ -50,7 +47,7 @@ export function clientEndpointOf(
  * Returns the URL of one node, for a client that has connected with `options`. An address without a scheme takes that of
  * the same address in `options.endpoints`. Any other one uses TLS if one of these does, or if `connect` would use it.
  */
-export function nodeEndpointOf(address: string, options: DynamicConnectOptions): string {
+export function nodeEndpointOf(address: string, options: ConnectOptions): string {
   if (address.includes("://")) return address;
   const configured = options.endpoints.map((each) => clientEndpointOf(each, options));
   const withTls = endpointOf(address, "wss");

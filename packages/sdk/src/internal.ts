@@ -10,12 +10,7 @@
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
 export { clusterNameRule, endpointRule, type Rules } from "./arguments.ts";
-export {
-  type ConnectArgument,
-  type ConnectOptions,
-  type DynamicConnectOptions,
-  LOCAL_ENDPOINTS,
-} from "./connect-options.ts";
+export { type ConnectArgument, type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
 export { connectFrom } from "./connect-from.ts";
 export { connectLiteFrom, type QuorateLite } from "./connect-lite.ts";
 export { checkConnectOptions, type Platform } from "./platform.ts";

@@ -1,7 +1,7 @@
 import { argument, type Clock, isFirstWarning, warnOfIgnored } from "@quorate/base";
 import type { ClientLimits, ClientOptions, Dial, FollowPage } from "@quorate/client";
 import { CONNECT_ARGUMENTS } from "./arguments.ts";
-import type { ConnectArgument, ConnectOptions, DynamicConnectOptions } from "./connect-options.ts";
+import type { ConnectArgument, ConnectOptions } from "./connect-options.ts";
 import { clientEndpointOf } from "./endpoint.ts";
 import { createProvingDial } from "./proving-dial.ts";
 import { createTokenDial } from "./token-dial.ts";
@@ -11,7 +11,7 @@ export interface Platform {
   readonly clock: Clock;
   /** Returns a function that opens connections to replicas. */
   readonly createDial: (
-    options: Pick<ConnectOptions, "cluster" | "token" | "tls">,
+    options: Pick<ConnectOptions, "cluster" | "tls"> & { readonly token?: string },
     onWarning?: (message: string) => void,
   ) => Dial;
   /**
@@ -34,7 +34,7 @@ export interface Platform {
 }
 
 /** Checks the arguments of `connect`, and returns the long form of the first one. */
-export function checkConnectOptions(options: ConnectArgument, surplus: readonly unknown[]): DynamicConnectOptions {
+export function checkConnectOptions(options: ConnectArgument, surplus: readonly unknown[]): ConnectOptions {
   argument.checkArguments("connect", CONNECT_ARGUMENTS, [options]);
   warnOfSurplus(surplus);
   if (typeof options === "string") return { endpoints: options.replace(/,\s*$/, "").split(",") };
@@ -57,7 +57,7 @@ function warnOfSurplus([second, third]: readonly unknown[]): void {
 /** @param onAccepted - gets each result of a token function that a node has accepted. */
 export function clientOptionsOf(
   platform: Platform,
-  connectOptions: DynamicConnectOptions,
+  connectOptions: ConnectOptions,
   onAccepted?: (token: string) => void,
 ): ClientOptions {
   const { staysAtEndpoints = false, defaultTimeoutMs, onWarning = platform.onWarning } = connectOptions;
@@ -77,7 +77,7 @@ export function clientOptionsOf(
   };
 }
 
-function dialOf(platform: Platform, options: DynamicConnectOptions, onAccepted?: (token: string) => void): Dial {
+function dialOf(platform: Platform, options: ConnectOptions, onAccepted?: (token: string) => void): Dial {
   const { clock, createDial } = platform;
   const { token, cluster, tls, onWarning = platform.onWarning } = options;
   const common = { ...(cluster === undefined ? {} : { cluster }), ...(tls === undefined ? {} : { tls }) };

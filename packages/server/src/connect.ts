@@ -6,7 +6,6 @@ import {
   connectFrom,
   type ConnectArgument,
   type ConnectOptions,
-  type DynamicConnectOptions,
   LOCAL_ENDPOINTS,
   type Platform,
   type Quorate,
@@ -37,10 +36,10 @@ export { findSimulation, refuseNodeInSimulation, type Simulation } from "./simul
  * ```
  * @function
  */
-export const connect: {
-  // The parameters of a method are bivariant, so a mock need not take `DynamicConnectOptions`.
-  connect(options?: ConnectOptions | DynamicConnectOptions | readonly string[] | string): Quorate;
-}["connect"] = (options: ConnectArgument = LOCAL_ENDPOINTS, ...surplus: unknown[]): Quorate => {
+export const connect: (options?: ConnectOptions | readonly string[] | string) => Quorate = (
+  options: ConnectArgument = LOCAL_ENDPOINTS,
+  ...surplus: unknown[]
+): Quorate => {
   return connectInNode((platform, given) => connectFrom(platform, given, surplus), options);
 };
 

@@ -23,7 +23,7 @@ const STARTS_MAX = 6;
  * this client, because it has neither a token nor a certificate. Use `connect` with a token
  * instead. `await using` closes the node at the end of the block.
  */
-export interface QuorateNode extends Quorate {
+export interface EmbeddedNode extends Quorate {
   /** Address of this node for `connect`, as `ws://host:port`. */
   readonly endpoint: string;
   /** This node's replica of the main group: `kv`, `lock`, and all machines that are not keyed. */
@@ -40,10 +40,6 @@ export interface QuorateNode extends Quorate {
    * data folder.
    */
   close(): Promise<void>;
-}
-
-/** The node that `createNode` returns. */
-export interface EmbeddedNode extends QuorateNode {
   /** Lists and changes the members of the cluster, as `quorate member` does. */
   readonly members: ClusterMembers;
   /**

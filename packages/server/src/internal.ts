@@ -7,7 +7,7 @@
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
-export { createNode, type EmbeddedNode, type QuorateNode } from "./create-node.ts";
+export { createNode, type EmbeddedNode } from "./create-node.ts";
 export { CONTROL_URL_VARIABLE } from "./live/live-view.ts";
 export { BUDGET_SEGMENTS_MIN, NODE_LIMITS, type NodeLimits } from "./node-limits.ts";
 export type { NodeOptions } from "./node-options.ts";

@@ -1,4 +1,4 @@
-import type { RevisionedOperation, ObservationKind } from "../../../packages/check/src/index.ts";
+import type { RevisionedOperation, ObservationKind } from "../../../packages/check/src/internal.ts";
 import fc from "fast-check";
 
 /** The random choices for one call of a generated run. */

@@ -1,4 +1,4 @@
-import type { RevisionedOperation } from "../../../packages/check/src/index.ts";
+import type { RevisionedOperation } from "../../../packages/check/src/internal.ts";
 
 /**
  * Whether the history is consistent for some outcome of the writes whose outcome is unknown. Tries

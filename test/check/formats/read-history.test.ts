@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { check, readHistory } from "../../../packages/check/src/index.ts";
+import { check, readHistory } from "../../../packages/check/src/internal.ts";
 import { refused } from "./refused.ts";
 
 const json = (f: string, value: string): string =>

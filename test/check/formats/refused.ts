@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type CheckCode, CheckError } from "../../../packages/check/src/index.ts";
+import { type CheckCode, CheckError } from "../../../packages/check/src/internal.ts";
 
 /** Asserts that `read` throws a `CheckError` with this code, line and message. */
 export function refused(read: () => unknown, code: CheckCode, line: number, message: RegExp): void {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { casRegister, type Value } from "../../../packages/check/src/index.ts";
+import { casRegister, type Value } from "../../../packages/check/src/internal.ts";
 import { type Step, verdictOf } from "./steps.ts";
 
 const write = (value: Value): Step => [0, "write", value, "ok", null];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { check, HistoryRecorder, kv, type Value } from "../../../packages/check/src/index.ts";
+import { check, HistoryRecorder, kv, type Value } from "../../../packages/check/src/internal.ts";
 import { type Step, verdictOf } from "./steps.ts";
 
 const put = (value: Value): Step => [0, "put", value, "ok", null];

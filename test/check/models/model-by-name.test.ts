@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CheckError, MODEL_NAMES, modelByName } from "../../../packages/check/src/index.ts";
+import { CheckError, MODEL_NAMES, modelByName } from "../../../packages/check/src/internal.ts";
 
 test("every name gives the model of that name", () => {
   assert.deepEqual(

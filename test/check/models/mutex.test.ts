@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mutex, type OperationOutcome } from "../../../packages/check/src/index.ts";
+import { mutex, type OperationOutcome } from "../../../packages/check/src/internal.ts";
 import { type Step, verdictOf } from "./steps.ts";
 
 const acquire = (process: number, outcome: OperationOutcome = "ok"): Step => [process, "acquire", null, outcome, null];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { register } from "../../../packages/check/src/index.ts";
+import { register } from "../../../packages/check/src/internal.ts";
 import { verdictOf } from "./steps.ts";
 
 test("a register reads what was written last, and null before", () => {

@@ -5,7 +5,7 @@ import {
   type OperationOutcome,
   type Value,
   type Verdict,
-} from "../../../packages/check/src/index.ts";
+} from "../../../packages/check/src/internal.ts";
 
 /** One call: process, function, argument, outcome and result. */
 export type Step = readonly [process: number, f: string, argument: Value, outcome: OperationOutcome, result: Value];

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { chromium } from "playwright-core";
-import { createNode, freePorts, fromReducer, keyed, type QuorateNode } from "quorate";
+import { createNode, freePorts, fromReducer, keyed, type EmbeddedNode } from "quorate";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { BIN, finished } from "../../quorate/command.ts";
 import { rooms } from "../../quorate/rooms-machine.ts";
@@ -22,7 +22,7 @@ const values = keyed(
   }),
 );
 const folder = mkdtempSync(join(tmpdir(), "quorate-room-"));
-let node: QuorateNode;
+let node: EmbeddedNode;
 
 before(async () => {
   const [port] = await freePorts(1);

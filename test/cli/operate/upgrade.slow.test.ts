@@ -3,7 +3,15 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { connect, createNode, freePorts, fromReducer, type NodeOptions, QuorateError, type QuorateNode } from "quorate";
+import {
+  connect,
+  createNode,
+  freePorts,
+  fromReducer,
+  type NodeOptions,
+  QuorateError,
+  type EmbeddedNode,
+} from "quorate";
 import { quorate } from "../../quorate/command.ts";
 
 const folder = await mkdtemp(join(tmpdir(), "quorate-upgrade-"));
@@ -34,7 +42,7 @@ const ports = await freePorts(3);
 const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
 const errors: string[] = [];
 
-function start(id: number, release: 1 | 2, options: Partial<NodeOptions> = {}): Promise<QuorateNode> {
+function start(id: number, release: 1 | 2, options: Partial<NodeOptions> = {}): Promise<EmbeddedNode> {
   return createNode({
     cluster: "wallet",
     id,

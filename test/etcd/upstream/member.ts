@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { createNode, type NodeOptions, type QuorateNode } from "quorate";
+import { createNode, type NodeOptions, type EmbeddedNode } from "quorate";
 
 /** Without a quorum, a start does not end. etcd's tests start the members one after the other. */
 const START_MS = 500;
@@ -9,12 +9,12 @@ const START_MS = 500;
 /** A node behind a proxy that can drop, hold or swallow the connections of its clients. */
 export class Member {
   readonly address: string;
-  node: QuorateNode | null = null;
+  node: EmbeddedNode | null = null;
   readonly #options: NodeOptions;
   readonly #ports: { readonly inner: number; readonly outer: number };
   readonly #clients = new Set<Socket>();
   readonly #proxy = createServer({ noDelay: true }, (client) => void this.#pass(client));
-  #starting: Promise<QuorateNode> | null = null;
+  #starting: Promise<EmbeddedNode> | null = null;
   #held = Promise.resolve();
   #release = (): void => undefined;
   #isSilent = false;

@@ -17,10 +17,3 @@ test("the role is that of this node with this disk", () => {
     [{ members: { ...membersOf([]), voters: [{ node: 1, incarnation: 8, zone: 0 }] } }, "removed"],
   ]);
 });
-
-test("damage can still be read by the names of the first release", () => {
-  const { replica, turn } = startReplica();
-  turn();
-  const { damage } = replica.state();
-  assert.deepEqual([damage.cured, damage.mute, Object.keys(damage)], [2, true, ["faulty", "repaired", "abstains"]]);
-});

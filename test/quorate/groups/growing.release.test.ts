@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { connect, createNode, freePorts, type QuorateNode, saveSnapshot } from "quorate";
+import { connect, createNode, freePorts, type EmbeddedNode, saveSnapshot } from "quorate";
 import { describeState } from "../../../packages/cli/src/topology/group.ts";
 import { waitForNode } from "../../../packages/cli/src/topology/member.ts";
 import { readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
@@ -17,7 +17,7 @@ const GROUPS = 4;
 test("after growing from one node to three, everything says that copies are missing until the rooms have them", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-growing-"));
   const addresses = (await freePorts(3)).map((port, index) => [index + 1, `127.0.0.1:${port}`] as const);
-  const start = (id: number, machines: readonly (typeof rooms)[]): Promise<QuorateNode> => {
+  const start = (id: number, machines: readonly (typeof rooms)[]): Promise<EmbeddedNode> => {
     const peers = new Map(addresses.slice(0, id === 1 ? 1 : 3));
     const options = { machines, groups: GROUPS, repairAfterMs: 30_000 };
     return createNode({ cluster: "test", id, data: join(folder, String(id)), peers, join: id > 1, ...options });

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { connect, createNode, freePorts, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, type EmbeddedNode } from "quorate";
 import { findNode, groupsOn, readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
 import { waitForNode } from "../../../packages/cli/src/topology/member.ts";
 import { addNodeToCluster } from "../../../packages/cli/src/topology/node/node-add.ts";
@@ -19,7 +19,7 @@ test("a node that is added gets replicas, but no vote in the main group, and a d
   const folder = mkdtempSync(join(tmpdir(), "quorate-join-"));
   const ports = await freePorts(4);
   const addresses = ports.map((port, index) => [index + 1, `127.0.0.1:${port}`] as const);
-  const start = (id: number, joins: boolean): Promise<QuorateNode> => {
+  const start = (id: number, joins: boolean): Promise<EmbeddedNode> => {
     const peers = new Map(joins ? addresses : addresses.slice(0, 3));
     const options = { machines: [rooms], groups: 6, repairAfterMs: 5_000 };
     return createNode({ cluster: "test", id, data: join(folder, String(id)), peers, join: joins, ...options });
@@ -51,15 +51,15 @@ test("a node that is added gets replicas, but no vote in the main group, and a d
   }
 });
 
-async function waitUntilReady({ endpoint }: QuorateNode): Promise<void> {
+async function waitUntilReady({ endpoint }: EmbeddedNode): Promise<void> {
   while (!(await fetch(`${endpoint.replace("ws", "http")}/readyz`)).ok);
 }
 
-async function checkLostDisk(wait: (node: QuorateNode, options: CommonOptions) => Promise<void>): Promise<void> {
+async function checkLostDisk(wait: (node: EmbeddedNode, options: CommonOptions) => Promise<void>): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-join-"));
   const ports = await freePorts(3);
   const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
-  const start = (id: number, joins: boolean): Promise<QuorateNode> => {
+  const start = (id: number, joins: boolean): Promise<EmbeddedNode> => {
     const options = { machines: [rooms], groups: 6, repairAfterMs: 20_000 };
     return createNode({ cluster: "test", id, data: join(folder, String(id)), peers, join: joins, ...options });
   };

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { catalogMachine } from "@quorate/catalog";
 import { FIRST_KEYED_GROUP, initialGroupMap, groupOf } from "@quorate/ranges";
-import { connect, createNode, freePorts, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, type EmbeddedNode } from "quorate";
 import { quorate as runCommand } from "../command.ts";
 import { rooms } from "../rooms-machine.ts";
 import { limitMs } from "../../real-time.ts";
@@ -15,7 +15,7 @@ const NODES = [1, 2, 3, 4];
 const data = await mkdtemp(join(tmpdir(), "quorate-keyed-"));
 const ports = await freePorts(NODES.length);
 const peers = new Map(NODES.map((id, index) => [id, `127.0.0.1:${ports[index]}`]));
-const nodes = new Map<number, QuorateNode>();
+const nodes = new Map<number, EmbeddedNode>();
 after(async () => {
   await Promise.all([...nodes.values()].map((node) => node.close()));
   await rm(data, { recursive: true, force: true });

@@ -11,7 +11,7 @@ import {
   freePorts,
   type Quorate,
   QuorateError,
-  type QuorateNode,
+  type EmbeddedNode,
   restoreSnapshot,
   saveFolders,
   saveSnapshot,
@@ -34,7 +34,7 @@ const folder = mkdtempSync(join(tmpdir(), "quorate-lost-disks-"));
 const PARTIAL = join(folder, "partial");
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-async function startNodes(data: string, ids: readonly number[] = NODES): Promise<readonly QuorateNode[]> {
+async function startNodes(data: string, ids: readonly number[] = NODES): Promise<readonly EmbeddedNode[]> {
   const ports = await freePorts(ids.length);
   const peers = Object.fromEntries(ids.map((id, index) => [id, `127.0.0.1:${ports[index]}`]));
   const options = { cluster: "test", peers, machines: [rooms], groups: GROUPS.length };

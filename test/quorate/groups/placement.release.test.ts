@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { retryWithin } from "@quorate/client";
 import { createNodeClock } from "@quorate/log/node";
 import { forwardedRequestCodec, type GroupState, nodeReportCodec, TOPICS } from "@quorate/placement";
-import { connect, createNode, freePorts, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, type EmbeddedNode } from "quorate";
 import {
   type ClusterView,
   createAskNode,
@@ -37,7 +37,7 @@ test("nodes are drained, lost and removed, and no call fails", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-placement-"));
   const ports = await freePorts(5);
   const peers = Object.fromEntries(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
-  const start = (id: number): Promise<QuorateNode> => {
+  const start = (id: number): Promise<EmbeddedNode> => {
     const options = { machines: [rooms], groups: GROUPS, repairAfterMs: 5_000 };
     return createNode({ cluster: "test", id, data: join(folder, String(id)), peers, ...options });
   };

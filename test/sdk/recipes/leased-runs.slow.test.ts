@@ -5,10 +5,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queue, typed } from "@quorate/app";
-import { election, lock } from "@quorate/lock";
+import { election } from "@quorate/lock";
 import { actor, actorsMachine, serveActors } from "@quorate/sdk";
 import * as built from "quorate";
-import * as builtLock from "quorate/lock";
 import { announce, jobQueue, oncePer, whileLeader } from "../../../packages/sdk/src/recipes/index.ts";
 import { WorkerNetwork } from "../../../sim/src/scenarios/workloads/worker-network.ts";
 import { TokensFile } from "../../../sim/src/world/tokens-file.ts";
@@ -20,8 +19,8 @@ const SESSION_MS = 3_000;
 const WORK_MS = 4_500;
 const HOUR_MS = 3_600_000;
 
-const OWN_COPY = { actor, jobQueue, lock, oncePer, queue, serveActors, typed, whileLeader };
-const COPIES = { own: OWN_COPY, other: { ...built, ...builtLock } };
+const OWN_COPY = { actor, jobQueue, oncePer, queue, serveActors, typed, whileLeader };
+const COPIES = { own: OWN_COPY, other: built };
 
 interface Process {
   readonly copy: typeof OWN_COPY;
@@ -57,8 +56,8 @@ const actorOf = ({ copy, name, work }: Process) =>
 
 const RECIPES: Record<string, Recipe> = {
   withLock: {
-    start: ({ copy, q, name, signal, work }) =>
-      (copy === OWN_COPY ? q.lock : copy.lock(q.client, q.process.clock)).withLock(name, (held) => work(held.signal), {
+    start: ({ q, name, signal, work }) =>
+      q.lock.withLock(name, (held) => work(held.signal), {
         signal,
         timeoutMs: 0,
       }),

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Host } from "@quorate/log";
-import { createNode, freePorts, QuorateError, type QuorateNode } from "quorate";
+import { createNode, freePorts, QuorateError, type EmbeddedNode } from "quorate";
 import { livenessPage, readinessPage } from "../../../packages/server/src/http/health.ts";
 
 const data = await mkdtemp(join(tmpdir(), "quorate-health-"));
@@ -51,13 +51,13 @@ test("a probe waits for the end of an election, and for a follower that is a mom
 test("a node lives from the start, is ready while a quorum follows a leader, and says why it is not", async (t) => {
   const ports = await freePorts(3);
   const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
-  const start = async (id: number, onWaiting: (what: string) => void = () => undefined): Promise<QuorateNode> => {
+  const start = async (id: number, onWaiting: (what: string) => void = () => undefined): Promise<EmbeddedNode> => {
     const node = await createNode({ cluster: "health", id, data: join(data, String(id)), peers, onWaiting });
     t.after(() => node.close());
     return node;
   };
 
-  let first!: Promise<QuorateNode>;
+  let first!: Promise<EmbeddedNode>;
   await new Promise<void>((waits) => {
     // On a busy machine, the node may still read its log when it first says what it waits for.
     first = start(1, (what) => {

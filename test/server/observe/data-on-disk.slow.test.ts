@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { createNode, freePorts, type NodeEvent, type QuorateNode } from "quorate";
+import { createNode, freePorts, type NodeEvent, type EmbeddedNode } from "quorate";
 import { quorate } from "../../quorate/command.ts";
 
 /** So many values that a node does not read them all at its start. */
@@ -15,7 +15,7 @@ async function startWithKeys(t: TestContext, count: number) {
   const data = mkdtempSync(join(tmpdir(), "quorate-data-on-disk-"));
   const peers = new Map((await freePorts(count)).map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const events: NodeEvent[] = [];
-  const start = (id: number): Promise<QuorateNode> => {
+  const start = (id: number): Promise<EmbeddedNode> => {
     const onEvent = (event: NodeEvent): void => void (id === 1 && events.push(event));
     return createNode({ cluster: "test", id, data: join(data, `${id}`), peers, groups: 1, onEvent });
   };

@@ -3,11 +3,11 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { connect, createNode, freePorts, jobQueue, type NodeEvent, type Quorate, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, jobQueue, type NodeEvent, type Quorate, type EmbeddedNode } from "quorate";
 
 /** Events of all nodes, each with the node that emitted it. */
 const events: (NodeEvent & { readonly on: number })[] = [];
-const running = new Map<number, QuorateNode>();
+const running = new Map<number, EmbeddedNode>();
 let data = "";
 let quorate: Quorate;
 
@@ -28,7 +28,7 @@ async function emitted<K extends NodeEvent["kind"]>(
 }
 
 /** Returns the value of one metric line, such as `quorate_leader` or `name{label="x"}`. */
-async function metric(node: QuorateNode, line: string): Promise<number> {
+async function metric(node: EmbeddedNode, line: string): Promise<number> {
   const response = await fetch(`${node.endpoint.replace("ws", "http")}/metrics`);
   const text = await response.text();
   const found = text.split("\n").find((each) => each.startsWith(`${line} `));

@@ -6,7 +6,7 @@ import type { ClientFrame, ServerFrame } from "@quorate/client";
 import { decodeServerFrames, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
 import { formatOwnerUri } from "@quorate/net/node";
 import { WebSocket } from "ws";
-import { createNode, freePorts, type NodeOptions, type QuorateNode } from "quorate";
+import { createNode, freePorts, type NodeOptions, type EmbeddedNode } from "quorate";
 import {
   type CertificateWithKey,
   makeAuthority,
@@ -35,7 +35,7 @@ export interface SecuredCluster {
   readonly folder: string;
   readonly authority: CertificateWithKey;
   readonly endpoints: readonly string[];
-  readonly nodes: (QuorateNode | null)[];
+  readonly nodes: (EmbeddedNode | null)[];
   /** All events of the nodes, in the form in which the nodes log them. */
   readonly logged: string[];
   /** A TLS folder that trusts the cluster and has no certificate. */
@@ -94,7 +94,7 @@ export async function startSecured(count: number, more: Partial<NodeOptions> = {
   writeFileSync(join(trustOnly, "ca.crt"), authority.cert);
   const ports = await freePorts(count);
   const peers = Object.fromEntries(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
-  const nodes: (QuorateNode | null)[] = await Promise.all(
+  const nodes: (EmbeddedNode | null)[] = await Promise.all(
     ports.map(async (_, index) =>
       createNode({
         cluster: CLUSTER,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { connect, createNode, freePorts, fromReducer, keyed, type Quorate, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, fromReducer, keyed, type Quorate, type EmbeddedNode } from "quorate";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { quorate } from "../../quorate/command.ts";
 import { limitMs, limitText } from "../../real-time.ts";
@@ -23,7 +23,7 @@ const notes = keyed(
 );
 const folder = exampleFolder();
 const tokens = join(folder.path, "tokens.json");
-let node: QuorateNode;
+let node: EmbeddedNode;
 let token: string;
 let ann: Quorate;
 let owner: Quorate;

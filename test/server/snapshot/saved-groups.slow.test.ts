@@ -11,7 +11,7 @@ import {
   createNode,
   freePorts,
   QuorateError,
-  type QuorateNode,
+  type EmbeddedNode,
   restoreSnapshot,
   saveFolders,
   saveSnapshot,
@@ -26,7 +26,7 @@ after(() => rm(folder, { recursive: true, force: true }));
 const [port] = await freePorts(1);
 const peers = { 1: `127.0.0.1:${port}` };
 
-function start(cluster: string, data: string): Promise<QuorateNode> {
+function start(cluster: string, data: string): Promise<EmbeddedNode> {
   return createNode({ cluster, id: 1, data, peers, machines: [rooms], groups: GROUPS.length });
 }
 
@@ -40,7 +40,7 @@ function keyIn(group: number): string {
 }
 
 /** Says something in a room of each group, and returns how often that has happened there. */
-function speak(node: QuorateNode, text: string): Promise<readonly number[]> {
+function speak(node: EmbeddedNode, text: string): Promise<readonly number[]> {
   return Promise.all(GROUPS.map((group) => node.keyed(rooms).at(keyIn(group)).call(text)));
 }
 

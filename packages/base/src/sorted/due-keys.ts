@@ -1,4 +1,3 @@
-import { brandClass } from "../copies.ts";
 import { compareKeys, createSortedMap, type SortedMap } from "./sorted-map.ts";
 
 export type DueKey = readonly [atMs: number, key: string];
@@ -42,9 +41,5 @@ export class DueKeys {
       if (isSkipped?.(key) !== true) keys.push(key);
     }
     return keys;
-  }
-
-  static {
-    brandClass(this, "DueKeys");
   }
 }

@@ -13,7 +13,7 @@
  * - A handler gets either its last frame or `lost`, unless it is cancelled or the link is closed by `close`.
  * - Events of an earlier connection are ignored, and a frame id is never used twice.
  */
-import { brandClass, type Clock, IdMap } from "@quorate/base";
+import { type Clock, IdMap } from "@quorate/base";
 import type {
   ClientFrame,
   Connection,
@@ -585,9 +585,5 @@ export class Link {
     this.#handlers.clear();
     closed(this);
     for (const handler of handlers) handler.lost(why);
-  }
-
-  static {
-    brandClass(this, "Link");
   }
 }

@@ -32,7 +32,6 @@ import type {
   TransactionResult,
 } from "./transaction.ts";
 import { BUILDER_ARGUMENTS, COMPARE_ARGUMENTS, OPERATION_ARGUMENTS } from "./transaction-arguments.ts";
-import { withType } from "../legacy/type-alias.ts";
 
 function toComparedRange(compared: Compared): KeyRange {
   return toKeyRange(typeof compared === "string" ? { key: compared } : compared);
@@ -184,17 +183,17 @@ function isRange(operationInput: TransactionOperation): operationInput is RangeR
 export function toOperationResult(done: OperationDone): OperationResult {
   switch (done.kind) {
     case "put":
-      return withType({ kind: "put", previous: toEntry(done.previous) });
+      return { kind: "put", previous: toEntry(done.previous) };
     case "delete":
-      return withType({ ...done, previous: toEntries(done.previous) });
+      return { ...done, previous: toEntries(done.previous) };
     case "compareAndSet":
-      return withType({ ...done, found: toEntry(done.found) });
+      return { ...done, found: toEntry(done.found) };
     case "transaction":
-      return withType({ ...done, results: done.results.map(toOperationResult) });
+      return { ...done, results: done.results.map(toOperationResult) };
     case "range":
-      return withType({ ...done, entries: toEntries(done.entries) });
+      return { ...done, entries: toEntries(done.entries) };
     default:
-      return withType(done);
+      return done;
   }
 }
 

@@ -1,6 +1,5 @@
 import type { Compare, Operator, TransactionOperation } from "../machine/command.ts";
 import type { KvEntry, KvRange, LifetimeOptions, Value } from "./entry.ts";
-import type { WithType } from "../legacy/type-alias.ts";
 
 /** A condition of a transaction. Use `compare` to create it. */
 export interface Condition {
@@ -99,7 +98,7 @@ export interface RangeOperationOptions {
  * the operation, with three exceptions: `touch` gives `put`, `deleteRange` gives `delete`, and
  * `get` gives `range`.
  */
-export type OperationResult = WithType<
+export type OperationResult =
   | { readonly kind: "put"; readonly previous: KvEntry | null }
   | {
       readonly kind: "delete";
@@ -111,8 +110,7 @@ export type OperationResult = WithType<
   | { readonly kind: "increment"; readonly value: number }
   | { readonly kind: "append"; readonly bytes: number }
   | { readonly kind: "transaction"; readonly succeeded: boolean; readonly results: readonly OperationResult[] }
-  | { readonly kind: "range"; readonly entries: readonly KvEntry[]; readonly count: number; readonly next: string }
->;
+  | { readonly kind: "range"; readonly entries: readonly KvEntry[]; readonly count: number; readonly next: string };
 
 /** The result of a transaction. */
 export interface TransactionResult {

@@ -12,7 +12,6 @@ import {
   type KeyRange,
 } from "../machine/command.ts";
 import { toEntry, type KvEntry, toKeyRange, type KvRange } from "./entry.ts";
-import { type WithType, withType } from "../legacy/type-alias.ts";
 
 /** Options of a watch. */
 export interface WatchOptions extends CallOptions {
@@ -38,7 +37,7 @@ export interface WatchOptions extends CallOptions {
 }
 
 /** A change of one key. */
-export type KvChange = WithType<
+export type KvChange =
   | { readonly kind: "put"; readonly key: string; readonly entry: KvEntry; readonly previous: KvEntry | null }
   | {
       readonly kind: "delete";
@@ -48,8 +47,7 @@ export type KvChange = WithType<
        * Why the key was deleted: by a command, because it expired, or because its session ended.
        */
       readonly cause: ChangeCause;
-    }
->;
+    };
 
 /**
  * An event of a watch.
@@ -60,11 +58,10 @@ export type KvChange = WithType<
  *   they were reported, or because another cluster has replaced it, as after a restore. Read the keys
  *   again. Then start a new watch, and set its `fromRevision` to the revision of this read plus 1.
  */
-export type KvWatchEvent = WithType<
+export type KvWatchEvent =
   | { readonly kind: "changes"; readonly revision: number; readonly changes: readonly KvChange[] }
   | { readonly kind: "progress"; readonly revision: number }
-  | { readonly kind: "compacted"; readonly revision: number }
->;
+  | { readonly kind: "compacted"; readonly revision: number };
 
 /**
  * A watch of a range. It reports each change exactly once and in order, even if the connection
@@ -138,7 +135,7 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
   async *#reportReplacement(): AsyncGenerator<KvWatchEvent, void, undefined> {
     try {
       const revision = await this.#readRevision({ timeoutMs: 0, ...this.#callOptions() });
-      yield withType({ kind: "compacted", revision });
+      yield { kind: "compacted", revision };
     } catch (error) {
       // Closing the client ends each watch without an error.
       if (!(error instanceof QuorateError) || error.code !== "CLOSED") throw error;
@@ -171,16 +168,16 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
    */
   #assembleEvent(event: Event): KvWatchEvent | null {
     const { revision } = event;
-    if (event.kind === "compacted") return withType(event);
+    if (event.kind === "compacted") return event;
     if (revision <= this.#reportedTo) return null;
     if (event.kind === "progress") {
       this.#reportedTo = revision;
-      return this.#options.progress === true ? withType(event) : null;
+      return this.#options.progress === true ? event : null;
     }
     const changes = this.#fragments.add(event);
     if (changes === null) return null;
     this.#reportedTo = revision;
-    return withType({ kind: "changes", revision, changes: changes.map(toKvChange) });
+    return { kind: "changes", revision, changes: changes.map(toKvChange) };
   }
 
   static {
@@ -227,6 +224,6 @@ export function encodeWatchFlags({ previous, keysOnly, only }: WatchOptions): nu
 export function toKvChange({ key, entry, previous, cause }: KeyChange): KvChange {
   const newEntry = toEntry(entry);
   return newEntry === null
-    ? withType({ kind: "delete", key, previous: toEntry(previous), cause })
-    : withType({ kind: "put", key, entry: newEntry, previous: toEntry(previous) });
+    ? { kind: "delete", key, previous: toEntry(previous), cause }
+    : { kind: "put", key, entry: newEntry, previous: toEntry(previous) };
 }

@@ -6,7 +6,6 @@ import {
   type LeasedRuns,
   leasedRunsOf,
   QuorateError,
-  sharedByCopies,
   waitBriefly,
   warn,
 } from "@quorate/base";
@@ -57,18 +56,14 @@ export interface LockClientOptions {
  * The last number that was given to a claim (a request for locks), per caller. All lock clients of
  * one caller share its session, so they must not reuse each other's numbers.
  */
-const claimNumbers = /* @__PURE__ */ sharedByCopies("claimNumbers", new WeakMap<Caller, number>());
+const claimNumbers = /* @__PURE__ */ new WeakMap<Caller, number>();
 
 /**
  * Creates a lock client. Its locks belong to the session of `caller`, and are lost when that
  * session ends. After each renewal of the session, the client asks the log whether the locks are
  * still held.
  */
-export function lock(caller: Caller, clock: Clock, options?: LockClientOptions): LockClient;
-/** @deprecated Pass `{ drift }`. */
-export function lock(caller: Caller, clock: Clock, drift: number): LockClient;
-export function lock(caller: Caller, clock: Clock, given: LockClientOptions | number = {}): LockClient {
-  const options = typeof given === "number" ? { drift: given } : given;
+export function lock(caller: Caller, clock: Clock, options: LockClientOptions = {}): LockClient {
   argument.checkArguments("lock", LOCK_CLIENT_ARGUMENTS, [options]);
   return argument.withCheckedArguments("lock", new CallerLocks(caller, clock, options) as LockClient, LOCK_ARGUMENTS);
 }

@@ -44,12 +44,6 @@ export interface MemoryDiskOptions {
   readonly bytesMax?: number;
 }
 
-/** @deprecated Rename `later` to `runLater`, and `synced` to `onSynced`. */
-export interface OldMemoryDiskOptions extends Omit<MemoryDiskOptions, "runLater" | "onSynced"> {
-  readonly later: MemoryDiskOptions["runLater"];
-  readonly synced?: MemoryDiskOptions["onSynced"];
-}
-
 interface DirectoryChange {
   readonly path: string;
   readonly apply: () => void;
@@ -86,9 +80,9 @@ export class MemoryDisk implements Disk {
   /** The number of the present process. Operations of earlier processes never complete. */
   #processNumber = 1;
 
-  constructor(options: MemoryDiskOptions | OldMemoryDiskOptions) {
-    this.#runLater = "later" in options ? options.later : options.runLater;
-    this.onSynced = ("later" in options ? options.synced : options.onSynced) ?? DO_NOTHING;
+  constructor(options: MemoryDiskOptions) {
+    this.#runLater = options.runLater;
+    this.onSynced = options.onSynced ?? DO_NOTHING;
     this.fault = options.fault ?? NO_FAULT;
     this.bytesMax = options.bytesMax ?? Number.POSITIVE_INFINITY;
   }
@@ -121,21 +115,6 @@ export class MemoryDisk implements Disk {
    */
   durableContent(path: string): Uint8Array {
     return this.#getFile(path).durableContent();
-  }
-
-  /** @deprecated Use `durableContent`. */
-  durable(path: string): Uint8Array {
-    return this.durableContent(path);
-  }
-
-  /** @deprecated Use `flipBit`. */
-  flip(path: string, position: number, bit: number): void {
-    this.flipBit(path, position, bit);
-  }
-
-  /** @deprecated Use `deleteDurably`. */
-  lose(path: string): void {
-    this.deleteDurably(path);
   }
 
   /** Whether every block of a file is readable. */

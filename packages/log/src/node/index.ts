@@ -13,20 +13,6 @@
  */
 
 export { createNodeClock } from "./node-clock.ts";
-export { type DescriptorReserve } from "./descriptor-reserve.ts";
+export type { DescriptorReserve } from "./descriptor-reserve.ts";
 export { createNodeDisk } from "./node-disk.ts";
 export { createReadOnlyNodeDisk } from "./node-reader.ts";
-
-// Internals that earlier releases exported. The packages get them from internal.ts.
-export {
-  /** @deprecated Internal. */
-  createDescriptorReserve,
-  /** @deprecated Internal. */
-  descriptorLimit,
-} from "./descriptor-reserve.ts";
-
-// Names of the first release.
-export {
-  /** @deprecated Use `createReadOnlyNodeDisk`. */
-  createReadOnlyNodeDisk as createNodeReader,
-} from "./node-reader.ts";

@@ -1,5 +1,5 @@
 import type { QuorateError } from "@quorate/base";
-import type { Damage, Engine } from "@quorate/paxos";
+import type { Engine } from "@quorate/paxos";
 import type { ReplicaState, ReplicaStatus } from "./replica.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
 import type { ReplicaParts } from "./replica-parts.ts";
@@ -20,7 +20,6 @@ export function replicaState(
     leader: view.leader,
     ballot: view.promised,
     openBallot: batcher.openBallot,
-    opening: batcher.openBallot,
     chosenTo: view.chosenTo,
     durableTo: engine.durableTo,
     undecidedBatchSlot: engine.undecidedBatchSlot ?? 0,
@@ -30,7 +29,6 @@ export function replicaState(
     logTimeMs: composite.logTimeMs,
     digest: applier.digest,
     membership: view.membership,
-    governing: view.membership,
     membershipMs: nowMs - view.membershipSinceMs,
     leadingMs: view.leader === context.node ? nowMs - view.leaderSinceMs : 0,
     voterLag: batcher.openBallot === 0 ? 0 : engine.voterLag,
@@ -47,7 +45,7 @@ export function replicaState(
     machines: composite.machines,
     versions: composite.versions,
     upgrade: upgrades.findPendingUpgrade(),
-    damage: withOldNames(view.damage),
+    damage: view.damage,
     checkpointError: checkpoints.error,
     halt: parts.repair.halt,
     error,
@@ -80,10 +78,4 @@ export function roleOf({ node, incarnation }: ReplicaContext, { view, admission 
     member.node === node && member.incarnation === incarnation;
   if (voters.some(isSelf)) return admission.leadsOrWasElected ? "leader" : "follower";
   return nonVoters.some(isSelf) ? "non-voter" : "removed";
-}
-
-/** Adds the names of the first release, once per object. They are not enumerable. */
-function withOldNames(damage: Damage): ReplicaState["damage"] {
-  if (Object.hasOwn(damage, "cured")) return damage;
-  return Object.defineProperties(damage, { cured: { value: damage.repaired }, mute: { value: damage.abstains } });
 }

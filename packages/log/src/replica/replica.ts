@@ -23,8 +23,6 @@ export interface ReplicaState {
   readonly ballot: number;
   /** The ballot under which this node leads and accepts writes. 0 means that it accepts none. */
   readonly openBallot: number;
-  /** @deprecated Use `openBallot`. */
-  readonly opening: number;
   readonly chosenTo: number;
   /**
    * The disk of this node has the entries of all chosen slots up to this one. If the disk is slow,
@@ -42,8 +40,6 @@ export interface ReplicaState {
   readonly digest: number;
   /** The membership in force. */
   readonly membership: MembershipEpoch;
-  /** @deprecated Use `membership`. */
-  readonly governing: MembershipEpoch;
   /** For how long this process has known that membership, in milliseconds. */
   readonly membershipMs: number;
   /** For how long this node has been leading, in milliseconds; 0 if it does not lead. */
@@ -85,12 +81,7 @@ export interface ReplicaState {
    * How many slots are unreadable here, how many were repaired since the start, and whether this
    * node must no longer vote with its present disk.
    */
-  readonly damage: Damage & {
-    /** @deprecated Use `repaired`. */
-    readonly cured?: number;
-    /** @deprecated Use `abstains`. */
-    readonly mute?: boolean;
-  };
+  readonly damage: Damage & {};
   /**
    * Why the last checkpoint failed; null if it succeeded. While checkpoints fail, the log grows.
    */

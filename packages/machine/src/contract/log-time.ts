@@ -3,7 +3,6 @@
  * that only log entries advance. All lifetimes are measured in it, so all replicas agree on what
  * has expired, whatever their own clocks show.
  */
-import { brandClass } from "@quorate/base";
 
 /**
  * Returns the log time after a batch that the leader stamped with `stampMs`. Log time never goes
@@ -37,9 +36,5 @@ export class LogTimeStamper {
    */
   stampMs(nowMs: number): number {
     return this.#openedLogTimeMs + Math.max(0, nowMs - this.#openedMs);
-  }
-
-  static {
-    brandClass(this, "LogTimeStamper");
   }
 }

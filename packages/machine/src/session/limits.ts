@@ -75,18 +75,13 @@ export const SESSION_LIMITS: SessionLimits = {
 export const SETTLEMENT_OVERHEAD_BYTES = 64;
 
 /**
- * Returns the limits in `changed`, and the defaults for all others. The first release called
- * `unreleasedBytesTotalMax` by the name resultBytesTotalMax.
+ * Returns the limits in `changed`, and the defaults for all others.
  *
  * @throws QuorateError `BAD_OPTION` for a limit that is not a positive integer, or for limits that
  * contradict each other.
  */
-export function sessionLimits(
-  changed: Partial<SessionLimits> & { readonly resultBytesTotalMax?: number },
-): SessionLimits {
-  const defaults = asKnobs("session", SESSION_LIMITS);
-  const { resultBytesTotalMax = defaults.unreleasedBytesTotalMax, ...given } = changed;
-  const limits = { ...defaults, unreleasedBytesTotalMax: resultBytesTotalMax, ...given };
+export function sessionLimits(changed: Partial<SessionLimits>): SessionLimits {
+  const limits = { ...asKnobs("session", SESSION_LIMITS), ...changed };
   for (const [name, value] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 1)
       throw badLimit(`${name} is ${String(value)}, not an integer of 1 or more`);

@@ -1,4 +1,4 @@
-import { brandClass, CLOCK_LAG_MS_MAX, type LeaseClock, type LeaseTime } from "@quorate/base";
+import { CLOCK_LAG_MS_MAX, type LeaseClock, type LeaseTime } from "@quorate/base";
 
 /**
  * The default bound on the drift of any clock against real time: 2 %. Time daemons must not slew
@@ -72,9 +72,5 @@ export class LocalLease {
   /** Returns whether this lease ends later than `other`. */
   isLongerThan(other: LocalLease): boolean {
     return this.sent.elapsedMsMax + this.#spanMs > other.sent.elapsedMsMax + other.#spanMs;
-  }
-
-  static {
-    brandClass(this, "LocalLease");
   }
 }

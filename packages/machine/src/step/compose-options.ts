@@ -28,7 +28,7 @@ export interface ComposeOptions {
    */
   readonly group?: number;
   /**
-   * Limits of the session table. The default is `SESSION_LIMITS`. They affect what the log does, so
+   * Limits of the session table. Each has a default. They affect what the log does, so
    * they must be the same on every replica of the group, and must never change.
    */
   readonly limits?: Partial<SessionLimits>;

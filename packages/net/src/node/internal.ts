@@ -1,5 +1,10 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
-export * from "./index.ts";
+export type { Access, Rights } from "../server/access.ts";
+export { type DialNodeOptions, dialWebSocket } from "./dial.ts";
+export { listen, type Listener } from "./listen.ts";
+export type { ListenOptions } from "./listen-options.ts";
+export { createPeerTransport, type NodePeerTransport, type NodePeerTransportOptions } from "./peer-transport.ts";
+export { type CertificateOwner, type NodeTls } from "./tls.ts";
 export { isNodeHost, isNodeOrigin } from "./origins.ts";
 export { type LinkShapes, shapeLinks } from "./shaped-links.ts";
 export { readCertificateOwner, readOwner, formatOwnerUri } from "./tls.ts";

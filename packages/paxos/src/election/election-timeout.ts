@@ -1,4 +1,3 @@
-import { brandClass } from "../brand-class.ts";
 import { FadingMaximum } from "./fading-maximum.ts";
 
 /**
@@ -50,9 +49,5 @@ export class ElectionTimeout {
    */
   recordSilence(silentMs: number, nowMs: number): void {
     if (silentMs <= this.baseMs * TIMEOUT_GROWTH_MAX) this.delaysMs.record(silentMs - this.heartbeatMs, nowMs);
-  }
-
-  static {
-    brandClass(this, "ElectionTimeout");
   }
 }

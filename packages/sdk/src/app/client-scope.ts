@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import type { DynamicConnectOptions } from "../connect-options.ts";
+import type { ConnectOptions } from "../connect-options.ts";
 import { type AppScope, onceKeyspacesOf, scopeOfToken } from "./app-scope.ts";
 
 /**
@@ -15,7 +15,7 @@ export class ClientScope {
   readonly #warnedOf = new Set<string>();
   #resolve!: () => void;
 
-  constructor(token: DynamicConnectOptions["token"], clock: Clock, onWarning: (message: string) => void) {
+  constructor(token: ConnectOptions["token"], clock: Clock, onWarning: (message: string) => void) {
     this.current = typeof token === "function" ? null : scopeOfToken(token);
     this.decided = new Promise((resolve) => (this.#resolve = resolve));
     this.#warn = (message) => clock.endOfTurn(() => onWarning(message));

@@ -6,4 +6,4 @@ export { type RateLimit, type RateLimiter, rateLimiter } from "./rate-limiter.ts
 export { announce, type Announcement, discover, type DiscoveredService } from "./discovery.ts";
 export { liveConfig, type LiveConfig, type LiveConfigOptions } from "./live-config.ts";
 export { type AddJobOptions, type JobQueue, jobQueue } from "./job-queue.ts";
-export type { AnyJobHandler, Job, JobHandler, WorkOptions } from "./job.ts";
+export type { Job, JobHandler, WorkOptions } from "./job.ts";

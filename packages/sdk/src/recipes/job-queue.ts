@@ -4,7 +4,7 @@ import { type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { whileHolding } from "./holding.ts";
-import type { AnyJobHandler, WorkOptions } from "./job.ts";
+import type { JobHandler, WorkOptions } from "./job.ts";
 import { dueMark } from "./job-index.ts";
 import { JobKeys, jobName } from "./job-keys.ts";
 import { type JobRunner, JobWorker } from "./job-worker.ts";
@@ -44,7 +44,7 @@ export interface JobQueue<T> {
    * Processes jobs, oldest first, until `options.signal` aborts. Continues through elections,
    * outages and lost sessions.
    */
-  work(handle: AnyJobHandler<T>, options?: WorkOptions): Promise<void>;
+  work(handle: JobHandler<T>, options?: WorkOptions): Promise<void>;
   /**
    * Puts the jobs that failed too often back into the queue. Returns their number. The time limit applies to each job.
    *
@@ -166,7 +166,7 @@ class KvJobQueue<T> implements JobQueue<T> {
     }
   }
 
-  work(handle: AnyJobHandler<T>, options: WorkOptions = {}): Promise<void> {
+  work(handle: JobHandler<T>, options: WorkOptions = {}): Promise<void> {
     return runWorker<T>(this.#quorate, this.#name, { run: (job, signal) => handle(job, signal) }, options);
   }
 

@@ -1,5 +1,3 @@
-import type { Operation } from "@quorate/kv";
-
 /** A job as its handler gets it. */
 export interface Job<T> {
   /** Number of the job in its queue, from 1 on. */
@@ -19,13 +17,7 @@ export interface Job<T> {
  * cluster cannot be reached, or the client closes. The attempt then fails, even if the handler returns.
  * At the time limit, the worker goes on without waiting for the handler.
  */
-export type JobHandler<T> = (
-  job: Job<T>,
-  signal: AbortSignal,
-) => void | readonly Operation[] | Promise<void | readonly Operation[]>;
-
-/** `work` also takes a {@link JobHandler} that returns anything else. */
-export type AnyJobHandler<T> = (job: Job<T>, signal: AbortSignal) => unknown;
+export type JobHandler<T> = (job: Job<T>, signal: AbortSignal) => unknown;
 
 /** Options of `JobQueue.work`. */
 export interface WorkOptions {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import fc from "fast-check";
 
-import { createNode, freePorts, type QuorateNode } from "quorate";
+import { createNode, freePorts, type EmbeddedNode } from "quorate";
 
 import { exportKeys } from "../../../../packages/cli/src/coordinate/kv/kv-export.ts";
 import { importKeys } from "../../../../packages/cli/src/coordinate/kv/kv-import.ts";
@@ -15,7 +15,7 @@ import { readTransaction } from "../../../../packages/cli/src/coordinate/kv/kv-t
 import { BIN, finished } from "../../../quorate/command.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-input-"));
-let node: QuorateNode;
+let node: EmbeddedNode;
 let files = 0;
 
 before(async () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { catalogMachine, type NodeState } from "@quorate/catalog";
 import { changeNodeState } from "@quorate/cluster";
-import { connect, createNode, freePorts, type QuorateNode } from "quorate";
+import { connect, createNode, freePorts, type EmbeddedNode } from "quorate";
 import { findNode, readClusterView } from "../../../../packages/cluster/src/groups/cluster-view.ts";
 import { drainNode } from "../../../../packages/cli/src/topology/node/node-leave.ts";
 import { waitForChange } from "../../../../packages/cli/src/topology/node/node-state.ts";
@@ -38,7 +38,7 @@ test("`node drain` waits until the group has a majority without the node", async
   const data = mkdtempSync(join(tmpdir(), "quorate-drain-"));
   const ports = await freePorts(3);
   const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
-  const start = (id: number): Promise<QuorateNode> =>
+  const start = (id: number): Promise<EmbeddedNode> =>
     createNode({ cluster: "test", id, data: join(data, String(id)), peers, repairAfterMs: 20_000 });
   const nodes = await Promise.all([1, 2, 3].map(start));
   const endpoints = nodes.map(({ endpoint }) => endpoint);

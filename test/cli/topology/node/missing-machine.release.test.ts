@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createNode, freePorts, type NodeOptions, type QuorateNode } from "quorate";
+import { createNode, freePorts, type NodeOptions, type EmbeddedNode } from "quorate";
 import { quorate } from "../../../quorate/command.ts";
 import { limitMs, limitText } from "../../../real-time.ts";
 import { rooms } from "../../drill-machines.mjs";
@@ -11,7 +11,7 @@ import { rooms } from "../../drill-machines.mjs";
 test("a node that started before the rooms existed, and lacks them, is not reported as added or ready", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-missing-"));
   const [first, second] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
-  const nodes = new Map<number, QuorateNode>();
+  const nodes = new Map<number, EmbeddedNode>();
   t.after(async () => {
     for (const node of nodes.values()) await node.close();
     rmSync(folder, { recursive: true, force: true });

@@ -10,7 +10,7 @@ import {
   type LogLevel,
   type NodeEvent,
   type NodeOptions,
-  type QuorateNode,
+  type EmbeddedNode,
 } from "@quorate/server";
 import {
   actorsOption,
@@ -228,7 +228,7 @@ async function serve(options: ServeOptions): Promise<void> {
     if (event.kind !== "failed" || !isStoppedByParent) log(event);
   };
   let stopping = false;
-  let node: QuorateNode | null = null;
+  let node: EmbeddedNode | null = null;
 
   const stop = async (exitCode: number): Promise<void> => {
     if (stopping) return;
@@ -288,7 +288,7 @@ function obeySignals(stop: (exitCode: number) => Promise<void>, cutOff: (isCutOf
   process.on("SIGHUP", () => {});
 }
 
-function reportReady(node: QuorateNode, options: ServeOptions): void {
+function reportReady(node: EmbeddedNode, options: ServeOptions): void {
   notifyParent({ kind: "ready", endpoint: node.endpoint });
   // Standard output may be a file on a full disk, and the node must keep running then.
   process.stdout.removeAllListeners("error").on("error", () => undefined);

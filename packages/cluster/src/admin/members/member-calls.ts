@@ -1,7 +1,7 @@
 /** `node.members`: runs the procedures of the commands on members for a program, each call under one deadline. */
-import { argument, QuorateError, type Reason } from "@quorate/base";
+import { argument, forwardAbort, QuorateError, type Reason } from "@quorate/base";
 import { limitWait, type MemberChange } from "@quorate/client";
-import { CALL_OPTIONS, forwardAbort } from "@quorate/machine";
+import { CALL_OPTIONS } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import { NodeAccess } from "../../groups/node-access.ts";
 import { readAvailableCatalog } from "../available-view.ts";

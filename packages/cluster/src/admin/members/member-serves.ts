@@ -1,6 +1,5 @@
-import { QuorateError } from "@quorate/base";
+import { forwardAbort, QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
-import { forwardAbort } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import { NodeAccess } from "../../groups/node-access.ts";
 import { type MemberTask, throwIfAborted } from "./member-task.ts";
