@@ -9,13 +9,7 @@
  * - 2: wrong usage, or a file that cannot be replayed.
  */
 import { parseArgs } from "node:util";
-import {
-  type CampaignOptions,
-  type CampaignResult,
-  type DefaultCampaignOptions,
-  runDefaultCampaign,
-  type Share,
-} from "./campaign/campaign.ts";
+import { type CampaignOptions, type CampaignResult, runCampaign, type Share } from "./campaign/campaign.ts";
 import { createSharedSteering, endWithParent, runShares, sendToParent } from "./campaign/shares.ts";
 import { describeWork, findUnreached } from "./campaign/work.ts";
 import { WORK_PREFIX } from "./facts/coverage.ts";
@@ -24,7 +18,8 @@ import { AIMS } from "./faults/aims.ts";
 import { describeInexactReplay, describeOtherOrigin } from "./report/origin.ts";
 import { readRepro, ReproError } from "./report/read-repro.ts";
 import { replayRepro } from "./report/replay-repro.ts";
-import { NOT_STRUCK, type Repro } from "./report/repro.ts";
+import { NOT_STRUCK } from "./report/record-failure.ts";
+import type { Repro } from "./report/repro.ts";
 import { writeFailure } from "./report/write-failure.ts";
 import { type PlantedBug, PLANTED_BUGS } from "./facts/config.ts";
 import { SCENARIO_NAMES } from "./scenarios/draw.ts";
@@ -148,7 +143,7 @@ function parseScenario(
   words: readonly string[],
   scenario?: string,
   faults?: string,
-): Pick<DefaultCampaignOptions, "scenario" | "onlyFaults"> {
+): Pick<CampaignOptions, "scenario" | "onlyFaults"> {
   if (scenario === undefined && faults !== undefined) throw new UsageError("--faults needs --scenario");
   if (scenario === undefined) return {};
   if (!SCENARIO_NAMES.includes(scenario)) throw new UsageError(`--scenario ${scenario}: there is no such scenario`);
@@ -206,7 +201,7 @@ async function search(words: readonly string[]): Promise<number> {
   if (positionals.length > (isSoak ? 1 : 0))
     throw new UsageError(`"${positionals.at(-1)}" is not a command; the only one is "soak"`);
   const forText = values.for ?? (isSoak && values.seeds === undefined ? "1h" : null);
-  const options: CampaignOptions & DefaultCampaignOptions = {
+  const options: CampaignOptions = {
     ...parseScenario(words, values.scenario, values.faults),
     seed: parseNumber("seed", values.seed, 0, 2 ** 31 - 1),
     seeds: values.seeds !== undefined ? parseNumber("seeds", values.seeds, 1, 1e9) : forText === null ? 20 : Infinity,
@@ -235,7 +230,7 @@ async function search(words: readonly string[]): Promise<number> {
     const progress: CampaignOptions["progress"] = (...progress) => sendToParent({ progress });
     const share = parseShare(values.share);
     sendToParent({
-      result: await runDefaultCampaign({ ...options, share, progress, steering: createSharedSteering(share) }),
+      result: await runCampaign({ ...options, share, progress, steering: createSharedSteering(share) }),
     });
     return 0;
   }
@@ -243,9 +238,7 @@ async function search(words: readonly string[]): Promise<number> {
   const result =
     jobs > 1
       ? await runShares(words, jobs, options)
-      : await runDefaultCampaign(
-          values.share === undefined ? options : { ...options, share: parseShare(values.share) },
-        );
+      : await runCampaign(values.share === undefined ? options : { ...options, share: parseShare(values.share) });
   if (process.stderr.isTTY) process.stderr.write("\n");
   console.log(values.json ? JSON.stringify(result) : describe(result));
   // What a soak reaches depends on its seed and on the speed of the machine.

@@ -290,7 +290,6 @@ const APPLICATION_LAYERS = [
   "processes",
   "run",
   "search",
-  "legacy",
 ];
 const CLIENT_LAYERS = ["retry", "connections", "routing", "requests", "sessions", "watches", "groups"];
 
@@ -368,7 +367,6 @@ const LEGACY_CHOOSERS: Readonly<Record<string, readonly string[]>> = {
     "rooms/reducer/room.ts",
     "rooms/reducer/timed-reducer.ts",
   ],
-  sim: ["index.ts", "simulate.ts"],
   app: ["machines/app-machine.ts"],
 };
 

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
-import { type Caller, fromReducer, keyed } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import { fromReducer, keyed } from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
-  type ClientProgram,
+  type ApplicationFault,
   type ClientTools,
-  type FaultKind,
   readRepro,
   replayRepro,
   simulate,
-  type SimulateOptions,
+  type SimulationOptions,
   writeFailure,
 } from "@quorate/sim";
 import { releaseTest } from "../abridged.ts";
@@ -29,23 +29,24 @@ const counter = (plus: (sum: number, by: number) => number) =>
     apply: (sum, by) => [plus(sum, by), plus(sum, by)],
   });
 
-const read = async (caller: Caller): Promise<number> =>
-  decodeCbor((await caller.read("counter", encodeCbor(null))).bytes) as number;
+/** Clients need only its name and its codecs. */
+const COUNTER = counter((sum, by) => sum + by);
+const read = (q: Quorate): Promise<number> => q.machine(COUNTER).read(null);
 
 async function simulated(
   plus: (sum: number, by: number) => number,
-  add: (caller: Caller) => Promise<void>,
-  changes: Partial<Pick<SimulateOptions<never>, "faults" | "seed" | "seeds" | "replay">> = {},
+  add: (q: Quorate) => Promise<void>,
+  changes: Partial<Pick<SimulationOptions, "faults" | "seed" | "seeds" | "replay">> = {},
 ): ReturnType<typeof simulate> {
   let sure = 0;
   let perhaps = 0;
-  const client: ClientProgram = async (caller, { sleep, random, isLoaded }) => {
+  const client = async (q: Quorate, { sleep, random, isLoaded }: ClientTools) => {
     for (let count = 1; isLoaded(); count++) {
       await sleep(300 * random(count));
       // The client may die during the call, and then the result is unknown.
       perhaps += 1;
       try {
-        await add(caller);
+        await add(q);
         perhaps -= 1;
         sure += 1;
       } catch (error) {
@@ -55,11 +56,11 @@ async function simulated(
     }
   };
   return simulate({
-    machine: counter(plus),
+    machines: [counter(plus)],
     clients: [client, client],
     invariants: [
-      async (caller) => {
-        const sum = await read(caller);
+      async (q) => {
+        const sum = await read(q);
         const [from, to] = [sure, sure + perhaps];
         return sum >= from && sum <= to ? null : `the sum is ${sum}, it must be from ${from} to ${to}`;
       },
@@ -69,6 +70,8 @@ async function simulated(
     },
     seconds: 4,
     nodes: 3,
+    settleSeconds: 0,
+    shrinkSeconds: 1,
     seeds: 6,
     ...changes,
   });
@@ -77,7 +80,7 @@ async function simulated(
 test("a machine without a mistake holds under faults", async () => {
   const { failure, runs } = await simulated(
     (sum, by) => sum + by,
-    async (caller) => void (await caller.call("counter", encodeCbor(1))),
+    async (q) => void (await q.machine(COUNTER).call(1)),
     { faults: ["kill", "isolate", "power-loss"] },
   );
   assert.equal(failure, null, failure?.witness);
@@ -88,19 +91,20 @@ test("a machine that differs between replicas is found without any invariant of 
   let calls = 0;
   const { failure } = await simulated(
     (sum, by) => sum + by + (++calls % 7 === 0 ? 1 : 0),
-    async (caller) => void (await caller.call("counter", encodeCbor(1))),
+    async (q) => void (await q.machine(COUNTER).call(1)),
     { faults: [] },
   );
   assert.equal(failure?.invariant, "D5");
-  assert.deepEqual(failure.schedule, []);
+  assert.deepEqual(failure.faults, []);
 });
 
 test("clients that read, add and write back lose an update; what is saved of it replays with the machine that it was found in, and the command refuses it", async () => {
-  const addBack = async (caller: Caller): Promise<void> => {
-    const sum = await read(caller);
-    await caller.call("counter", encodeCbor(sum + 1));
+  const addBack = async (q: Quorate): Promise<void> => {
+    const sum = await read(q);
+    await q.machine(COUNTER).call(sum + 1);
   };
-  const { failure } = await simulated((_sum, by) => by, addBack, { faults: [], seeds: 10 });
+  const options = { faults: [], seeds: 2 };
+  const { failure } = await simulated((_sum, by) => by, addBack, options);
   assert.equal(failure?.invariant, "U1");
   assert.match(failure.witness, /the sum is \d+, it must be from/u);
   const folder = mkdtempSync(join(tmpdir(), "quorate-sim-"));
@@ -108,14 +112,23 @@ test("clients that read, add and write back lose an update; what is saved of it 
     const [file, , page] = writeFailure(folder, failure);
     assert.ok(readFileSync(page!, "utf8").includes("simulate({ …, replay: readRepro("), "the page says how");
     const replay = readRepro(file!);
-    const again = await simulated((_sum, by) => by, addBack, { replay });
-    assert.deepEqual([again.runs, again.isSame, again.failure?.witness], [1, true, failure.witness]);
-    const cured = await simulated((sum, by) => sum + (by > sum ? 1 : by - by + 1), addBack, { replay });
-    assert.deepEqual([cured.isSame, cured.failure], [false, null]);
+    const again = await simulated((_sum, by) => by, addBack, { ...options, replay });
+    assert.deepEqual([again.runs, again.failure?.text], [1, failure.text]);
+    const cured = await simulated((sum) => sum + 1, addBack, { ...options, replay });
+    assert.equal(cured.failure, null, cured.failure?.text);
     await assert.rejects(replayRepro(replay), {
       code: "OTHER_MACHINE",
-      message: /run of "counter", and here is "kv" and "lock".*simulate\(\{ …, replay: readRepro/u,
+      message: /simulate\(\) has saved this run.*simulate\(\{ …, replay: readRepro/u,
     });
+    // The runs of the former option `machine` lacked this field.
+    const { replay: _run, ...ofModels } = replay as typeof replay & { replay: unknown };
+    await assert.rejects(
+      simulated((_sum, by) => by, addBack, { replay: ofModels }),
+      {
+        code: "BAD_OPTION",
+        message: /simulate\(\{ machine \}\).*Leave out the option replay/u,
+      },
+    );
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -124,33 +137,37 @@ test("clients that read, add and write back lose an update; what is saved of it 
 releaseTest("a client that dies in a call is no mistake of a machine that counts it as done perhaps", async () => {
   const { failure } = await simulated(
     (sum, by) => sum + by,
-    async (caller) => void (await caller.call("counter", encodeCbor(1))),
-    { faults: ["client-death"], seed: 51, seeds: 2 },
+    async (q) => void (await q.machine(COUNTER).call(1)),
+    { faults: ["client-kill"], seed: 51, seeds: 2 },
   );
   assert.equal(failure, null, failure?.witness);
 });
 
 /** Simulates two clients that add to the counter. Before each addition they call `beside`. */
-async function simulatedBeside(beside: (tools: ClientTools) => unknown, faults: readonly FaultKind[]) {
-  const client: ClientProgram = async (caller, tools) => {
+async function simulatedBeside(beside: (tools: ClientTools) => unknown, faults: readonly ApplicationFault[]) {
+  const client = async (q: Quorate, tools: ClientTools) => {
     for (let count = 1; tools.isLoaded(); count++) {
       await tools.sleep(200 * tools.random(count));
       await beside(tools);
-      await caller.call("counter", encodeCbor(1));
+      await q
+        .machine(COUNTER)
+        .call(1)
+        .catch((error: unknown) => {
+          if (!(error instanceof QuorateError)) throw error;
+        });
     }
   };
-  const machine = counter((sum, by) => sum + by);
-  return simulate({ machine, clients: [client, client], faults, seconds: 3, nodes: 3, seeds: 3 });
+  return simulate({ machines: [COUNTER], clients: [client, client], faults, seconds: 3, nodes: 3, seeds: 3 });
 }
 
-releaseTest("the faultList names the clients of the user, by number among those that run", async () => {
+releaseTest("the list of faults names the clients of the user, by number among those that run", async () => {
   const { failure } = await simulatedBeside(
     ({ number, violated }) => number > 2 && violated("a client died"),
-    ["client-death"],
+    ["client-kill"],
   );
   assert.equal(failure?.witness, "a client died");
-  assert.equal(failure.faultList.length, 1);
-  assert.match(failure.faultList[0]!, /: client [12] is killed /u);
+  assert.equal(failure.faults.length, 1);
+  assert.match(failure.faults[0]!, /: client [12] is killed /u);
 });
 
 test("a client that depends on something outside the run is found by the first run that is taken twice, with what differs first", async () => {
@@ -161,35 +178,22 @@ test("a client that depends on something outside the run is found by the first r
   assert.match(failure.witness, /two different runs.*\n +first: .+counter\.call.+\n +then: .+counter\.call/u);
 });
 
-releaseTest("a machine of yours may be named like one of this project: it is not taken for that", async () => {
-  const machine = fromReducer<number, number, number>({
-    name: "lock",
-    version: 1,
-    initial: 0,
-    apply: (sum, by) => [sum + by, sum + by],
-  });
-  const client: ClientProgram = async (caller, { sleep, isLoaded }) => {
-    while (isLoaded()) {
-      await sleep(200);
-      await caller.call("lock", encodeCbor(1));
-    }
-  };
-  const { failure } = await simulate({ machine, clients: [client], faults: [], seconds: 2, nodes: 3, seeds: 1 });
-  assert.equal(failure, null);
+test("a machine of yours cannot have the name of one of Quorate's own", async () => {
+  const machine = fromReducer({ name: "lock", version: 1, initial: 0, apply: (sum, by: number) => [sum + by, null] });
+  const { failure } = await simulate({ machines: [machine], clients: [], faults: [], seeds: 1 });
+  assert.match(failure!.witness, /two machines are named "lock"/u);
 });
 
-test("a keyed machine answers the caller that clients get", async () => {
-  const machine = keyed(counter((sum, by) => sum + by));
-  const add = async (caller: Caller): Promise<number> =>
-    decodeCbor((await caller.call("counter", machine.codecs.command.encode(["key", 2]))).bytes) as number;
+test("a keyed machine answers its clients", async () => {
+  const machine = keyed(COUNTER);
+  const add = (q: Quorate): Promise<number> => q.keyed(machine).at("key").call(2);
   const { failure } = await simulate({
-    machine,
-    clients: [async (caller) => void (await add(caller))],
-    invariants: [async (caller) => ((await add(caller)) === 4 ? null : "a command is missing")],
+    machines: [machine],
+    clients: [async (q) => void (await add(q))],
+    invariants: [async (q) => ((await add(q)) === 4 ? null : "a command is missing")],
     faults: [],
     seeds: 1,
     seconds: 1,
-    nodes: 3,
   });
   assert.equal(failure, null, failure?.witness);
 });

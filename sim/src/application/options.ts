@@ -52,45 +52,60 @@ export const APPLICATION_FAULTS = [
  */
 export type ApplicationFault = (typeof APPLICATION_FAULTS)[number] | "sigterm";
 
-/** Options of `simulate` for a whole application: keyed and other machines, and clients that use all of Quorate. */
-export interface ApplicationOptions extends ApplicationRunOptions {
-  /** Your own state machines, which every node runs. */
-  readonly machines: readonly MachineDefinition<Shape>[];
-}
-
-/** Options of `simulate` for an application that is deployed. */
-export interface DeployedOptions extends ApplicationRunOptions {
-  /** The exports of its file, as from `import * as app`. It is deployed before `begin`. */
-  readonly app: object;
+/** The options of `simulate`. It needs `clients`, `processes` or both. */
+export interface SimulationOptions {
+  /** Each runs in a process of its own, and must catch the `QuorateError` of each call. */
+  readonly clients?: readonly ((quorate: Quorate, tools: LoadTools) => Promise<void>)[];
+  /**
+   * The simulated processes, by name. A name is also the host name by which the others reach that process. Each value is a
+   * main function, which runs again after each crash, the URL of a module whose default export is one, a `ProcessOptions`, or
+   * the result of `startPostgres` or `startRedis`. Each restart loads a module and its imports anew, which resets their variables.
+   */
+  readonly processes?: Readonly<Record<string, ((tools: ProcessTools) => void | Promise<void>) | URL | ProcessOptions>>;
+  /** Each is called at the end of a run, and throws or resolves to a description if it finds a violation. */
+  readonly invariants?: readonly ((quorate: Quorate, tools: ClientTools) => Promise<string | null | void>)[];
+  /** Runs before the faults and the clients of each run. It must reset the variables that outlive a run. */
+  readonly begin?: (quorate: Quorate, tools: ClientTools) => void | Promise<void>;
+  /** The exports of an application's file, as from `import * as app`. It is deployed before `begin`. */
+  readonly app?: object;
   /** Later releases of `app`. In each run, they are deployed in this order, at random times under load. */
   readonly deploys?: readonly object[];
   /** Your own state machines, which every node runs. Keys, locks, logs and `app` need no entry here. The default is none. */
   readonly machines?: readonly MachineDefinition<Shape>[];
-}
-
-/** Every option of `simulate`. It needs `clients`, `processes` or both. */
-export interface SimulationOptions extends Omit<DeployedOptions, "app" | "clients" | "invariants"> {
-  /** The exports of an application's file, as from `import * as app`. It is deployed before `begin`. */
-  readonly app?: object;
-  /** Each runs in a process of its own, and must catch the `QuorateError` of each call. */
-  readonly clients?: readonly ((quorate: Quorate, tools: LoadTools) => Promise<void>)[];
-  /** Each is called at the end of a run, and throws or resolves to a description if it finds a violation. */
-  readonly invariants?: readonly ((quorate: Quorate, tools: ClientTools) => Promise<string | null | void>)[];
+  /** All machines of the next release. In each run, the nodes restart with them, one at a time, under load. */
+  readonly next?: readonly MachineDefinition<Shape>[];
   /**
-   * The simulated processes, by name. Each value is a main function, which runs again after each crash, or the URL of a
-   * module whose default export is one. Each restart loads that module and its imports anew, which resets their variables.
+   * The kinds of fault that the simulator injects. `APPLICATION_FAULTS` lists their names. `[]` turns off all of them, but
+   * not those that a client causes through `ClientTools.faults`. The default is all.
    */
-  readonly processes?: Readonly<Record<string, ((tools: ProcessTools) => void | Promise<void>) | URL>>;
-}
-
-/** The options of `simulate` if some processes are entry files or databases, or have settings such as `env`. */
-export interface ServiceOptions extends Omit<SimulationOptions, "processes"> {
+  readonly faults?: readonly ApplicationFault[];
+  /** The seed of the first run. The default is 1. */
+  readonly seed?: number;
   /**
-   * The simulated processes, by name. A name is also the host name by which the others reach that process. Each value is a
-   * main function, the URL of a module whose default export is one, a `ProcessOptions`, or the result of `startPostgres`
-   * or `startRedis`.
+   * The maximum number of seeds. Without this option, a search with a database also ends after about 45 CPU seconds, those
+   * of the server included. The default is 20, or with `nodes: 0` as many as take 30 to 60 CPU seconds.
    */
-  readonly processes: Readonly<Record<string, ((tools: ProcessTools) => void | Promise<void>) | URL | ProcessOptions>>;
+  readonly seeds?: number;
+  /** Simulated seconds of load in each run. The default is 4. */
+  readonly seconds?: number;
+  /** Simulated seconds between the end of the clients and the invariants, for timers and effects. The default is 5. */
+  readonly settleSeconds?: number;
+  /** The number of Quorate nodes. Use 0 to simulate only `processes`, without a cluster. The default is 3. */
+  readonly nodes?: number;
+  /**
+   * `failure.replay` of an earlier result, or what `readRepro` returns. Only this run is simulated. If it cannot be repeated
+   * exactly and does not fail, `print` says so, and the ordinary search runs in its place.
+   */
+  readonly replay?: ApplicationRun | (Repro & Partial<ApplicationRun>);
+  /** The rare conditions that clients count by `hit`. The summary names those that no run has met. */
+  readonly conditions?: readonly string[];
+  /** The CPU seconds for shrinking a failure. The default is 15. */
+  readonly shrinkSeconds?: number;
+  /**
+   * Receives the simulator's own output: warnings, the progress of shrinking, and a summary if no run has failed. The report
+   * of a failure is not printed, but returned as `failure.text`. The default is a function that writes to stderr.
+   */
+  readonly print?: (text: string) => void;
 }
 
 /** One process with its settings. It needs either `entry` or `main`. */
@@ -156,57 +171,9 @@ export interface ProcessTools<Message = any, Stored = any> extends LoadTools {
   };
 }
 
-/** The options of all forms that concern the report. */
-export interface ReportOptions {
-  /** The rare conditions that clients count by `hit`. The summary names those that no run has met. */
-  readonly conditions?: readonly string[];
-  /** The CPU seconds for shrinking a failure. The default is 15. */
-  readonly shrinkSeconds?: number;
-  /**
-   * Receives the simulator's own output: warnings, the progress of shrinking, and a summary if no run has failed. The report
-   * of a failure is not printed, but returned as `failure.text`. The default is a function that writes to stderr.
-   */
-  readonly print?: (text: string) => void;
-}
-
-/** The options of `simulate` for clients that need no machines of their own. */
-export interface ApplicationRunOptions extends ReportOptions {
-  /** All machines of the next release. In each run, the nodes restart with them, one at a time, under load. */
-  readonly next?: readonly MachineDefinition<Shape>[];
-  /** Runs before the faults and the clients of each run. It must reset the variables that outlive a run. */
-  readonly begin?: (quorate: Quorate, tools: ClientTools) => void | Promise<void>;
-  /** Each runs in a process of its own, and must catch the `QuorateError` of each call. */
-  readonly clients: readonly ((quorate: Quorate, tools: ClientTools) => Promise<void>)[];
-  /** Each is called at the end of a run, and throws or resolves to a description if it finds a violation. */
-  readonly invariants?: readonly ((quorate: Quorate, tools: ClientTools) => Promise<string | null>)[];
-  /**
-   * The kinds of fault that the simulator injects. `APPLICATION_FAULTS` lists their names. `[]` turns off all of them, but
-   * not those that a client causes through `ClientTools.faults`. The default is all.
-   */
-  readonly faults?: readonly ApplicationFault[];
-  /** The seed of the first run. The default is 1. */
-  readonly seed?: number;
-  /**
-   * The maximum number of seeds. Without this option, a search with a database also ends after about 45 CPU seconds, those
-   * of the server included. The default is 20, or with `nodes: 0` as many as take 30 to 60 CPU seconds.
-   */
-  readonly seeds?: number;
-  /** Simulated seconds of load in each run. The default is 4. */
-  readonly seconds?: number;
-  /** Simulated seconds between the end of the clients and the invariants, for timers and effects. The default is 5. */
-  readonly settleSeconds?: number;
-  /** The number of Quorate nodes. Use 0 to simulate only `processes`, without a cluster. The default is 3. */
-  readonly nodes?: number;
-  /**
-   * `failure.replay` of an earlier result, or what `readRepro` returns. Only this run is simulated. If it cannot be repeated
-   * exactly and does not fail, `print` says so, and the ordinary search runs in its place.
-   */
-  readonly replay?: ApplicationRun | (Repro & Partial<ApplicationRun>);
-}
-
 /** Identifies one run of a simulation. It survives JSON. */
 export interface ApplicationRun {
-  /** The version of Quorate that has saved the run. Releases up to 0.5.0 saved none. */
+  /** The version of Quorate that has saved the run. Old saved runs lack it. */
   readonly release?: string;
   /** Tells apart two builds with the same version. */
   readonly build?: string;
@@ -297,7 +264,7 @@ export interface AimedFault {
 
 /** A violation that `simulate` has found and shrunk. */
 export interface ApplicationFailure {
-  /** The id of the violated invariant, as in `INVARIANTS`. It is `U1` for a check of your own, and `X1` for an uncaught error. */
+  /** The id of the violated invariant. It is `U1` for a check of your own, and `X1` for an uncaught error. */
   readonly invariant: string;
   /** Describes the violation. For a check of your own, it has the text that the check returned or passed to `violated`. */
   readonly witness: string;

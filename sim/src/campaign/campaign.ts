@@ -5,7 +5,7 @@ import type { Violation } from "../facts/catalogue.ts";
 import type { ShrinkBudget } from "../shrink/attempts.ts";
 import { type RecordedFailure, recordFailure } from "../report/record-failure.ts";
 import type { FailingCase } from "../shrink/shrink.ts";
-import type { ConfigOptions, Plan } from "../facts/config.ts";
+import type { Plan } from "../facts/config.ts";
 import { runOnce } from "../run/run.ts";
 import { caseOf, namedPlanOf, planOf } from "../scenarios/draw.ts";
 import { type Course, Steering } from "./steering.ts";
@@ -30,7 +30,7 @@ export interface Share {
 }
 
 /** Options of {@link runCampaign}. */
-export interface CampaignOptions extends ConfigOptions {
+export interface CampaignOptions extends JudgedOptions {
   /** The seed of the first run. Each run after it uses the next seed. */
   readonly seed: number;
   /** The number of seeds. With `Infinity`, the campaign runs until a time limit ends it. */
@@ -52,8 +52,16 @@ export interface CampaignOptions extends ConfigOptions {
    * seeds before the failing one.
    */
   readonly violationFound?: (violation: Violation, runs: number) => void;
-  /** Called with each failure after it was shrunk. */
-  readonly failed: (recorded: RecordedFailure) => void;
+  /** Called with each failure after it was shrunk. By default, failures are neither shrunk nor traced. */
+  readonly failed?: (recorded: RecordedFailure) => void;
+  /** Whether every 25th run is repeated. The default is true. */
+  readonly repeatsRuns?: boolean;
+  /** By default, only the runs of this call steer. */
+  readonly steering?: Steering;
+  /** One of `SCENARIO_NAMES`, which every run then gets. */
+  readonly scenario?: string | undefined;
+  /** Returns whether to leave out a run, given its plan. That of a run with models is null. */
+  readonly skips?: (plan: Plan | null) => boolean;
 }
 
 /** The result of a campaign. The command line prints it as its last line with `--json`. */
@@ -78,30 +86,8 @@ export interface CampaignResult {
   readonly missed: readonly string[];
 }
 
-/** The options of a campaign that only the simulator's own commands set. */
-export interface DefaultCampaignOptions extends Omit<CampaignOptions, "failed">, JudgedOptions {
-  /** By default, failures are neither shrunk nor traced. */
-  readonly failed?: CampaignOptions["failed"];
-  /** Whether every 25th run is repeated. The default is true. */
-  readonly repeatsRuns?: boolean;
-  /** By default, only the runs of this call steer. */
-  readonly steering?: Steering;
-  /** One of `SCENARIO_NAMES`, which every run then gets. */
-  readonly scenario?: string | undefined;
-  /** Returns whether to leave out a run, given its plan. That of a run with models is null. */
-  readonly skips?: (plan: Plan | null) => boolean;
-}
-
-/**
- * Simulates seed after seed until a limit of the options is reached, and shrinks each failure. The seeds draw from all
- * scenarios too, unless an option sets the length, the nodes, the faults or the aim of the runs.
- */
-export function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
-  return runDefaultCampaign(options);
-}
-
 /** Returns null for a run with models. */
-function choosePlan(seed: number, options: DefaultCampaignOptions): Plan | null {
+function choosePlan(seed: number, options: CampaignOptions): Plan | null {
   const { scenario, seconds, calmSeconds, nodes, without, plant, aim, isPlain = false } = options;
   if (scenario !== undefined) return namedPlanOf(scenario, seed);
   const isFree = seconds + nodes + without.length === 0 && plant === "none" && !isPlain;
@@ -112,7 +98,7 @@ async function drawCase(
   seed: number,
   plan: Plan | null,
   steering: Steering,
-  options: DefaultCampaignOptions,
+  options: CampaignOptions,
 ): Promise<FailingCase & Course> {
   if (plan !== null) {
     const { config, schedule } = caseOf(seed, plan);
@@ -124,7 +110,11 @@ async function drawCase(
   return { ...course, seed, schedule: scheduleOf(seed, kinds, seconds, gapMs, faultsFromMs) };
 }
 
-export async function runDefaultCampaign(options: DefaultCampaignOptions): Promise<CampaignResult> {
+/**
+ * Simulates seed after seed until a limit of the options is reached, and shrinks each failure. The seeds draw from all
+ * scenarios too, unless an option sets the length, the nodes, the faults or the aim of the runs.
+ */
+export async function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
   const { steering = new Steering() } = options;
   const coverage = new Map(Object.entries(new Coverage().all()));
   const add = (name: string, count: number): void => void coverage.set(name, (coverage.get(name) ?? 0) + count);

@@ -1,4 +1,3 @@
-import type { RunConfig } from "../facts/config.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
 import { MAIN_GROUP, type MachinesUnderTest } from "../model/machines-under-test.ts";
 import type { Token } from "../world/tokens-file.ts";
@@ -19,18 +18,6 @@ export function withLimitedToken(program: Program): Program {
   return Object.assign((...args: Parameters<Program>) => program(...args), { token: "limited" } as const);
 }
 
-/** The name of a configuration field that sets the number of keys, of groups, or of clients of one kind. */
-export type LoadSize =
-  | "lockClients"
-  | "watchClients"
-  | "storeClients"
-  | "readClients"
-  | "kvClients"
-  | "keyedClients"
-  | "backupClients"
-  | "groups"
-  | "keys";
-
 /**
  * The system under test: its state machines, the client programs that use them, and the final
  * checks after healing.
@@ -38,21 +25,11 @@ export type LoadSize =
 export interface SystemUnderTest extends MachinesUnderTest {
   readonly programs: readonly Program[];
   /**
-   * The fields of the configuration that determine the load. To shrink a failure, the simulator
-   * tries lower values for them.
-   */
-  readonly sizes: readonly LoadSize[];
-  /** Called before each run. It must reset all state outside the cluster. */
-  begin(): void;
-  /**
    * Runs after healing, when all programs have ended, and may report violations. If it throws an
    * error, this is a violation too.
    */
   readonly readBack: Program;
 }
-
-/** Creates the system under test for a configuration. */
-export type CreateSystemUnderTest = (config: RunConfig) => SystemUnderTest;
 
 /**
  * Returns the names of the state machines of group 1, in the order in which saved runs list them.

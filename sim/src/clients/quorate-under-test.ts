@@ -1,9 +1,9 @@
-import { KV_NAME, kvMachine } from "@quorate/kv";
-import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
+import { kvMachine } from "@quorate/kv";
+import { lockMachine } from "@quorate/lock";
 import { type MachineDefinition, rangesMachine, type Shape } from "@quorate/machine";
 import { initialPositions, type PositionRange } from "@quorate/ranges";
 import type { RunConfig } from "../facts/config.ts";
-import { type LogMachines, MAIN_GROUP } from "../model/machines-under-test.ts";
+import { type LogMachines, MAIN_GROUP, OWN_MACHINES } from "../model/machines-under-test.ts";
 import { backupProgram, saveAndRestore } from "./backup-program.ts";
 import { keyedProgram, readAllKeys } from "./keyed-program.ts";
 import { readEverything, kvProgram, readProgram } from "./kv-program.ts";
@@ -16,9 +16,6 @@ import { tallyMachine } from "./tally-machine.ts";
 import { watchProgram } from "./watch-program.ts";
 
 type Definitions = readonly MachineDefinition<Shape>[];
-
-/** Names of the state machines that Quorate itself provides. */
-export const OWN_MACHINES: readonly string[] = [KV_NAME, LOCK_MACHINE];
 
 /**
  * Limits of the store in runs with `tightLimits`. Results have a low maximum size in these runs,
@@ -39,7 +36,6 @@ export function quorateUnderTest(config: RunConfig): SystemUnderTest {
   const needsAdmin = lockOperations.some((operation) => ["force", "force-now", "look"].includes(operation));
   return {
     machinesOf: (group) => (group === MAIN_GROUP ? mainMachines(config) : keyedMachines(config, group)),
-    ownMachines: OWN_MACHINES,
     programs: [
       ...repeatValue(withLimitedToken(kvProgram), kvClients),
       ...repeatValue(withLimitedToken(readProgram), readClients),
@@ -50,18 +46,6 @@ export function quorateUnderTest(config: RunConfig): SystemUnderTest {
       ...repeatValue(withLimitedToken(keyedProgram), groups === 1 ? 0 : keyedClients),
       ...repeatValue(backupProgram, backupClients),
     ].map(withLastCalls),
-    sizes: [
-      "lockClients",
-      "watchClients",
-      "storeClients",
-      "readClients",
-      "kvClients",
-      "keyedClients",
-      "backupClients",
-      "groups",
-      "keys",
-    ],
-    begin: () => undefined,
     readBack: async (world, client, number) => {
       await readEverything(world, client, number);
       await readAllKeys(world, client);

@@ -1,3 +1,4 @@
+import { KV_NAME } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { type MachineDefinition, RANGES_MACHINE, type Shape } from "@quorate/machine";
 import type { RunConfig } from "../facts/config.ts";
@@ -24,14 +25,12 @@ export interface LogMachines {
 export interface MachinesUnderTest {
   /** Returns the state machines of a group. */
   machinesOf(group: number): LogMachines;
-  /**
-   * Names of those machines of group 1 that Quorate itself provides: its store and locks. The
-   * checkers decode the commands and states of these machines.
-   */
-  readonly ownMachines: readonly string[];
 }
 
-/** The group that has the store, the locks, and the machines of `simulate`. */
+/** The machines of group 1 whose commands and states the checkers decode. */
+export const OWN_MACHINES: readonly string[] = [KV_NAME, LOCK_MACHINE];
+
+/** The group that has the store and the locks. */
 export const MAIN_GROUP = 1;
 
 /** Releases are numbered from 0, which the first nodes run at first. */
@@ -49,14 +48,14 @@ export function supports(machines: LogMachines, release: number, versions: Reado
 
 /** The state machines of one release, in the form in which a node gets them. */
 interface NodeMachines {
-  /** The locks, which the placement controllers need. The store is one of `machines`, if it is under test. */
+  /** The locks, which the placement controllers need. The store is one of `machines`. */
   readonly services: readonly MachineDefinition<Shape>[];
   readonly machines: readonly MachineDefinition<Shape>[];
 }
 
 /**
  * Returns the machines of all groups in one release. The node itself adds the catalog and the ranges, and
- * decides which machine runs in which group. In a run with one group, keyed machines run there.
+ * decides which machine runs in which group.
  */
 export function machinesOfRelease(
   { machinesOf }: MachinesUnderTest,
@@ -65,15 +64,9 @@ export function machinesOfRelease(
 ): NodeMachines {
   const byName = new Map<string, MachineDefinition<Shape>>([[LOCK_MACHINE, lockMachine as MachineDefinition<Shape>]]);
   for (let group = MAIN_GROUP; group <= groups; group++) {
-    for (const machine of releasesOf(machinesOf(group))[release]!)
-      byName.set(machine.name, groups === 1 ? unkeyed(machine) : machine);
+    for (const machine of releasesOf(machinesOf(group))[release]!) byName.set(machine.name, machine);
   }
   byName.delete(RANGES_MACHINE);
   const [locks, ...machines] = byName.values();
   return { services: [locks!], machines: machines.map(withApplyHook) };
-}
-
-function unkeyed(machine: MachineDefinition<Shape>): MachineDefinition<Shape> {
-  if (machine.positions === undefined) return machine;
-  return Object.create(machine, { positions: { value: undefined } }) as MachineDefinition<Shape>;
 }

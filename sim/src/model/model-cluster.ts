@@ -1,5 +1,4 @@
 import type { Code, QuorateError } from "@quorate/base";
-import { LOCK_MACHINE } from "@quorate/lock";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { Report, Violation } from "../facts/catalogue.ts";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
@@ -100,8 +99,7 @@ export class ModelCluster extends VirtualCluster {
     const forced = new ForcedLocks();
     this.catalog = new CatalogChecker(isChecked ? this.report : () => undefined, this.coverage);
     this.placement = hasPlacement(config) ? new Placement(this, (node) => zoneNameOf(config, this.seed, node)) : null;
-    const forcesLocks =
-      config.lockOperations.includes("force-now") && systemUnderTest.ownMachines.includes(LOCK_MACHINE);
+    const forcesLocks = config.lockOperations.includes("force-now");
     const mainObservers = forcesLocks ? [this.catalog, forced] : [this.catalog];
     for (let group = MAIN_GROUP; group <= config.groups; group++)
       this.addGroup(new ModelGroup(this, group, group === MAIN_GROUP ? mainObservers : []));

@@ -4,7 +4,7 @@ import type { CheckedMachines } from "../invariants/checks.ts";
 import { type ClusterOfGroup, SimulatedGroup } from "../world/simulated-group.ts";
 import { ControlledOperator } from "./controlled-operator.ts";
 import { Impurity } from "./impurity.ts";
-import { type MachinesUnderTest, MAIN_GROUP, releasesOf } from "./machines-under-test.ts";
+import { type MachinesUnderTest, MAIN_GROUP, OWN_MACHINES, releasesOf } from "./machines-under-test.ts";
 import { type OperatedCluster, Operator } from "./operator.ts";
 import { PlacedOperator } from "./placed-operator.ts";
 
@@ -34,7 +34,7 @@ export class ModelGroup extends SimulatedGroup {
 }
 
 function checkedMachinesOf({ config, systemUnderTest }: ModelCluster, group: number): CheckedMachines {
-  if (group === MAIN_GROUP) return { own: systemUnderTest.ownMachines, keyed: [], positions: null };
+  if (group === MAIN_GROUP) return { own: OWN_MACHINES, keyed: [], positions: null };
   const positions = initialPositions(group, config.groups - MAIN_GROUP);
   return { own: [], keyed: releasesOf(systemUnderTest.machinesOf(group)).flat(), positions };
 }

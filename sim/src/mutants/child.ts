@@ -3,7 +3,7 @@
  * other, as `npm run sim` does, until the first violation.
  */
 import { Worker } from "node:worker_threads";
-import { runDefaultCampaign } from "../campaign/campaign.ts";
+import { runCampaign } from "../campaign/campaign.ts";
 import type { Plan } from "../facts/config.ts";
 import type { FaultKind } from "../facts/fault.ts";
 import type { RecordedFailure } from "../report/record-failure.ts";
@@ -132,7 +132,7 @@ async function run(task: ChildTask): Promise<ChildResult> {
     const kinds = [...new Set(schedule.map(({ kind }) => kind))];
     kill = { ...kill!, ...counts, witness, faults: faultList, kinds, shrinkCpuSeconds, isSmall };
   };
-  const { runs } = await runDefaultCampaign(isSmall ? { ...options, failed } : options);
+  const { runs } = await runCampaign(isSmall ? { ...options, failed } : options);
   return { runs, cpuSeconds: cpuSeconds(), kill };
 }
 

@@ -6,7 +6,6 @@ import { isKnownLimit } from "../facts/low-limits.ts";
 import { configOf } from "../faults/swarm.ts";
 import { INVARIANTS } from "../facts/catalogue.ts";
 import { PLANTED_BUGS, QUORUMS, type RunConfig } from "../facts/config.ts";
-import { SCENARIO_NAMES } from "../scenarios/draw.ts";
 import type { Repro } from "./repro.ts";
 
 /**
@@ -52,8 +51,7 @@ type Json = Readonly<Record<string, unknown>>;
 /**
  * Reads and validates a saved run.
  *
- * @throws ReproError `UNREADABLE` if the file cannot be read, or `BAD_REPRO` with the first invalid
- *   field.
+ * @throws an error whose `code` is `UNREADABLE` if the file cannot be read, or `BAD_REPRO` if a field is invalid.
  */
 export function readRepro(file: string): Repro {
   let text: string;
@@ -93,6 +91,7 @@ function parseRepro(text: string, file: string): Repro {
   must(isObject(config), `"config" must be an object`);
   // Only an application, whose saved run has a replay, may have no nodes.
   const isProtocol = "replay" in (repro as Json) && (config as Json)["nodes"] === 0;
+  // Old saved runs lack `backupClients`.
   const fields: Json = { backupClients: 0, ...(config as Json), ...(isProtocol && { nodes: 1 }) };
   for (const [name, sample] of Object.entries(SAMPLE)) mustBeLike(name, sample, fields[name], must);
   must(((config as Json)["nodes"] as number) <= 9, `"config.nodes" must be 9 at most`);
@@ -150,8 +149,9 @@ function isListOf(value: unknown, isOne: (each: unknown) => boolean): boolean {
   return Array.isArray(value) && value.every(isOne);
 }
 
+/** `replayRepro` checks that the names exist. To import the scenarios here would put them into the package. */
 function isPlan(value: unknown): boolean {
-  const isName = (name: unknown): boolean => SCENARIO_NAMES.includes(name as string);
+  const isName = (name: unknown): boolean => typeof name === "string";
   return isObject(value) && isName(value["scenario"]) && isListOf(value["workloads"], isName) && isWhole(value["turn"]);
 }
 

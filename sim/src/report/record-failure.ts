@@ -1,12 +1,17 @@
 import { quorateUnderTest } from "../clients/quorate-under-test.ts";
-import type { CreateSystemUnderTest } from "../clients/program.ts";
-import type { Violation } from "../facts/catalogue.ts";
+import { machineNames } from "../clients/program.ts";
+import { INVARIANTS, type Violation } from "../facts/catalogue.ts";
+import type { InvolvedNodes } from "../faults/strike.ts";
+import { showFault } from "../faults/table.ts";
 import type { FailingCase, ShrinkBudget } from "../shrink/attempts.ts";
-import { shrink } from "../shrink/shrink.ts";
-import { runOnce } from "../run/run.ts";
-import { reproOf, withFaultLines } from "./repro.ts";
+import { shrink, type Shrunk } from "../shrink/shrink.ts";
+import { runOnce, type RunResult } from "../run/run.ts";
+import { ORIGIN } from "./origin.ts";
+import type { Repro } from "./repro.ts";
 import { TraceRecorder } from "./trace-recorder.ts";
 import type { Failure } from "./write-failure.ts";
+
+export const NOT_STRUCK = "has not struck";
 
 /** A failure after shrinking. */
 export interface RecordedFailure {
@@ -22,21 +27,17 @@ export interface RecordedFailure {
  * Shrinks a failing case and runs the result once more to record its trace.
  *
  * @param found - the violation of the original run.
- * @param systemUnderTestFor - creates the machines and clients of a run. By default, it creates
- *   those of Quorate itself.
  */
 export async function recordFailure(
   failing: FailingCase,
   found: Violation,
   budget: ShrinkBudget,
-  systemUnderTestFor: CreateSystemUnderTest = quorateUnderTest,
 ): Promise<RecordedFailure> {
-  const shrunk = await shrink(failing, found.invariant, budget, systemUnderTestFor);
+  const shrunk = await shrink(failing, found.invariant, budget);
   const recorder = new TraceRecorder();
   const { config, seed, schedule, runs, minimal } = shrunk;
-  const systemUnderTest = systemUnderTestFor(config);
-  const result = await runOnce(config, seed, schedule, systemUnderTest, [recorder]);
-  const { violation, hash } = result;
+  const result = await runOnce(config, seed, schedule, [recorder]);
+  const { violation } = result;
   // If the same run succeeds now, it is not deterministic: the failure depends on something outside
   // the run.
   const shrinkLog =
@@ -44,14 +45,40 @@ export async function recordFailure(
   const finalViolation = violation ?? found;
   return {
     failure: {
-      ...withFaultLines(
-        reproOf({ ...shrunk, shrinkLog }, finalViolation, hash, systemUnderTest, recorder.faultOutcomes),
-        result,
-      ),
+      ...reproOf({ ...shrunk, shrinkLog }, finalViolation, result, recorder.faultOutcomes),
       trace: recorder.trace(finalViolation),
     },
     faultsBefore: failing.schedule.length,
     shrinkRuns: runs,
     minimal: minimal && violation?.invariant === found.invariant,
   };
+}
+
+/**
+ * Creates the saved form of a failing run that ends with `violation`.
+ *
+ * @param faultOutcomes - the nodes that each fault involved in this run. The key is the index of
+ *   the fault in the schedule.
+ */
+export function reproOf(
+  shrunk: Pick<Shrunk, "seed" | "config" | "schedule" | "shrinkLog" | "whyNecessary">,
+  violation: Violation,
+  { hash, faultLines }: Pick<RunResult, "hash" | "faultLines">,
+  faultOutcomes: ReadonlyMap<number, InvolvedNodes>,
+): Repro {
+  const { seed, config, schedule, shrinkLog, whyNecessary } = shrunk;
+  const systemUnderTest = quorateUnderTest(config);
+  const nodeCount = config.nodes + config.spares;
+  const clients = systemUnderTest.programs.length;
+  let atMs = 0;
+  const faultList = schedule.map((fault, index) => {
+    // In a scenario, only the run knows when each fault has struck, and what it has hit.
+    if (faultLines !== undefined) return faultLines.get(index) ?? `${fault.kind} ${NOT_STRUCK}`;
+    atMs += fault.gapMs;
+    return showFault(fault, atMs, nodeCount, clients, faultOutcomes.get(index) ?? null);
+  });
+  const { invariant, witness } = violation;
+  const sentence = INVARIANTS[invariant];
+  const description = { invariant, sentence, witness, atMs: violation.atMs, hash, faultList, shrinkLog, whyNecessary };
+  return { format: 2, ...ORIGIN, machines: machineNames(systemUnderTest), ...description, seed, config, schedule };
 }

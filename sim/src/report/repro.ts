@@ -1,18 +1,12 @@
 import { writeFileSync } from "node:fs";
-import type { RunResult } from "../run/run.ts";
-import { machineNames, type SystemUnderTest } from "../clients/program.ts";
-import type { Fault } from "../facts/fault.ts";
-import type { InvolvedNodes } from "../faults/strike.ts";
-import { showFault } from "../faults/table.ts";
-import { INVARIANTS, type InvariantId, type Violation } from "../facts/catalogue.ts";
-import type { Shrunk } from "../shrink/shrink.ts";
+import type { InvariantId } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
-import { ORIGIN } from "./origin.ts";
+import type { Fault } from "../facts/fault.ts";
 
 /** A saved failing run: everything that is needed to replay it, and its expected result. */
 export interface Repro {
   readonly format: 2;
-  /** The version of Quorate that has saved the run. Releases up to 0.5.0 saved none. */
+  /** The version of Quorate that has saved the run. Old saved runs lack it. */
   readonly release?: string;
   /** Tells apart two builds with the same version. */
   readonly build?: string;
@@ -34,43 +28,6 @@ export interface Repro {
   readonly seed: number;
   readonly config: RunConfig;
   readonly schedule: readonly Fault[];
-}
-
-/**
- * Creates the saved form of a failing run that ends with `violation`.
- *
- * @param faultOutcomes - the nodes that each fault involved in this run. The key is the index of
- *   the fault in the schedule.
- */
-export function reproOf(
-  shrunk: Pick<Shrunk, "seed" | "config" | "schedule" | "shrinkLog" | "whyNecessary">,
-  violation: Violation,
-  hash: string,
-  systemUnderTest: SystemUnderTest,
-  faultOutcomes: ReadonlyMap<number, InvolvedNodes> = new Map(),
-): Repro {
-  const { seed, config, schedule, shrinkLog, whyNecessary } = shrunk;
-  const nodeCount = config.nodes + config.spares;
-  const clients = systemUnderTest.programs.length;
-  let atMs = 0;
-  const faultList = schedule.map((fault, index) =>
-    showFault(fault, (atMs += fault.gapMs), nodeCount, clients, faultOutcomes.get(index) ?? null),
-  );
-  const { invariant, witness } = violation;
-  const sentence = INVARIANTS[invariant];
-  const description = { invariant, sentence, witness, atMs: violation.atMs, hash, faultList, shrinkLog, whyNecessary };
-  return { format: 2, ...ORIGIN, machines: machineNames(systemUnderTest), ...description, seed, config, schedule };
-}
-
-export const NOT_STRUCK = "has not struck";
-
-/** In a scenario, only the run knows when each fault has struck, and what it has hit. */
-export function withFaultLines<R extends Repro>(repro: R, { faultLines }: Pick<RunResult, "faultLines">): R {
-  if (faultLines === undefined) return repro;
-  return {
-    ...repro,
-    faultList: repro.schedule.map(({ kind }, index) => faultLines.get(index) ?? `${kind} ${NOT_STRUCK}`),
-  };
 }
 
 export function writeRepro(file: string, repro: Repro): void {

@@ -1,4 +1,3 @@
-import { KV_NAME } from "@quorate/kv";
 import { writeLargeValues } from "../clients/large-values.ts";
 import { areBothQuorums } from "../world/active-memberships.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
@@ -13,16 +12,9 @@ import type { ModelCluster } from "../model/model-cluster.ts";
  */
 export const FILLED_MS_MAX = 10_000;
 
-/**
- * Whether the disk of a healed leader of group 1 can be filled: clients can write large values, and
- * the other voters of the group can write without this node.
- */
-export function canFillDisk(
-  { groups, systemUnderTest }: ModelCluster,
-  core: readonly VirtualNode[],
-  node: VirtualNode,
-): boolean {
-  return systemUnderTest.ownMachines.includes(KV_NAME) && canSpare(groups[0]!, core, node);
+/** Whether the disk of a healed leader of group 1 can be filled: the other voters can write without this node. */
+export function canFillDisk({ groups }: ModelCluster, core: readonly VirtualNode[], node: VirtualNode): boolean {
+  return canSpare(groups[0]!, core, node);
 }
 
 /** Whether a node leads a group whose other voters can write without it. */

@@ -1,6 +1,5 @@
 import { QuorateError } from "@quorate/base";
 import type { Verdict } from "@quorate/check";
-import { KV_NAME } from "@quorate/kv";
 import { createKvCaller } from "../clients/kv-program.ts";
 import type { Program, SystemUnderTest } from "../clients/program.ts";
 import type { InvariantId, Report } from "../facts/catalogue.ts";
@@ -272,7 +271,6 @@ export class Phases {
 
   /** Lets several callers use the store without a pause (K10, K11). */
   async #runDensePhase(): Promise<void> {
-    if (!this.#systemUnderTest.ownMachines.includes(KV_NAME)) return;
     const program: Program = async (cluster, client) => {
       const { config, world, nodes } = cluster;
       // A healed cluster may still change its leader (K2).

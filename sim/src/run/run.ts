@@ -1,5 +1,4 @@
 import { quorateUnderTest } from "../clients/quorate-under-test.ts";
-import type { SystemUnderTest } from "../clients/program.ts";
 import { setKnobs } from "../facts/data-limits.ts";
 import type { Fault } from "../facts/fault.ts";
 import type { RunConfig } from "../facts/config.ts";
@@ -20,8 +19,6 @@ export type { RunResult };
  * Simulates one run. The result depends only on the arguments, byte for byte. Only one run at a
  * time may be active in a process.
  *
- * @param systemUnderTest - the machines and clients to test. The default is Quorate's key-value
- *   store and locks.
  * @param observers - receive every event. They must not influence the run.
  * @param checked - whether invariants are checked at every step. Pass false to measure the cost of
  *   the checks.
@@ -30,19 +27,18 @@ export async function runOnce(
   config: RunConfig,
   seed: number,
   schedule: readonly Fault[],
-  systemUnderTest: SystemUnderTest = quorateUnderTest(config),
   observers: readonly Observer[] = [],
   checked: boolean = true,
 ): Promise<RunResult> {
   if (config.plan !== undefined)
     return runScenario(findScenario(config.plan.scenario), config, seed, schedule, observers);
+  const systemUnderTest = quorateUnderTest(config);
   const promises = new PromiseWatch();
   const restore = setTraps();
   // The other limits of such a run are options, which differ between its processes.
   const knobs = Object.entries(config.lowLimits ?? {}).filter(([name]) => name.startsWith("rows."));
   const resetKnobs = setKnobs(Object.fromEntries(knobs));
   try {
-    systemUnderTest.begin();
     const world = new VirtualWorld({ seed, limitMs: Infinity });
     // The phases take each step themselves.
     world.time.freeze();

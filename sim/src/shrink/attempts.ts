@@ -1,4 +1,3 @@
-import type { SystemUnderTest, CreateSystemUnderTest } from "../clients/program.ts";
 import type { Fault } from "../facts/fault.ts";
 import type { InvariantId, Violation } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
@@ -52,18 +51,11 @@ export class Attempts {
   runs = 0;
   readonly invariant: InvariantId;
   readonly #budget: ShrinkBudget;
-  readonly #systemUnderTestFor: CreateSystemUnderTest;
 
-  constructor(
-    failing: FailingCase,
-    invariant: InvariantId,
-    budget: ShrinkBudget,
-    systemUnderTestFor: CreateSystemUnderTest,
-  ) {
+  constructor(failing: FailingCase, invariant: InvariantId, budget: ShrinkBudget) {
     this.best = { ...failing, calls: [], struck: [] };
     this.invariant = invariant;
     this.#budget = budget;
-    this.#systemUnderTestFor = systemUnderTestFor;
   }
 
   get isOver(): boolean {
@@ -74,15 +66,10 @@ export class Attempts {
     return this.#budget.runsMax - this.runs;
   }
 
-  /** Returns the system under test for this configuration. */
-  systemUnderTestFor(config: RunConfig): SystemUnderTest {
-    return this.#systemUnderTestFor(config);
-  }
-
   run({ config, seed, schedule }: FailingCase): Promise<RunResult> {
     this.runs += 1;
     this.#budget.progress?.(this.runs, this.best.schedule.length);
-    return runOnce(config, seed, schedule, this.#systemUnderTestFor(config));
+    return runOnce(config, seed, schedule);
   }
 
   /**

@@ -1,5 +1,4 @@
 import { quorateUnderTest } from "../clients/quorate-under-test.ts";
-import type { CreateSystemUnderTest } from "../clients/program.ts";
 import type { InvariantId } from "../facts/catalogue.ts";
 import { Attempts, type BestCase, type FailingCase, type ShrinkBudget } from "./attempts.ts";
 import { simplifyFaults, reduceLoad } from "./simplify.ts";
@@ -38,17 +37,9 @@ const FEW_FAULTS = 6;
  *
  * Groups are removed by delta debugging. Fast-check's shrinking of arrays finds the same faults,
  * but takes five times as many runs.
- *
- * @param systemUnderTestFor - creates the machines and clients of a run. By default, it creates
- *   those of Quorate itself.
  */
-export async function shrink(
-  failing: FailingCase,
-  invariant: InvariantId,
-  budget: ShrinkBudget,
-  systemUnderTestFor: CreateSystemUnderTest = quorateUnderTest,
-): Promise<Shrunk> {
-  const attempts = new Attempts(failing, invariant, budget, systemUnderTestFor);
+export async function shrink(failing: FailingCase, invariant: InvariantId, budget: ShrinkBudget): Promise<Shrunk> {
+  const attempts = new Attempts(failing, invariant, budget);
   let minimality: Minimality = { minimal: false, whyNecessary: [] };
   let callsBefore = 0;
   if (budget.runsMax > 0 && (await attempts.runCandidate(failing)) === "alike") {
@@ -65,7 +56,7 @@ export async function shrink(
   const { best, runs } = attempts;
   const { calls, struck: _struck, ...smallest } = best;
   const shrinkLog = [
-    ...describeReductions(failing, best, systemUnderTestFor),
+    ...describeReductions(failing, best),
     ...(calls.length < callsBefore ? [`calls: ${callsBefore} → ${calls.length}`] : []),
     `${runs} runs taken`,
   ];
@@ -116,12 +107,8 @@ async function reduceMinimalCase(
   return found;
 }
 
-function describeReductions(
-  before: FailingCase,
-  after: FailingCase,
-  systemUnderTestFor: CreateSystemUnderTest,
-): readonly string[] {
-  const clients = ({ config }: FailingCase): number => systemUnderTestFor(config).programs.length;
+function describeReductions(before: FailingCase, after: FailingCase): readonly string[] {
+  const clients = ({ config }: FailingCase): number => quorateUnderTest(config).programs.length;
   const rows: readonly (readonly [string, number, number])[] = [
     ["faults", before.schedule.length, after.schedule.length],
     ["simulated seconds", before.config.seconds, after.config.seconds],

@@ -1,14 +1,12 @@
 import fc from "fast-check";
-import type { LoadSize } from "../clients/program.ts";
 import type { Fault } from "../facts/fault.ts";
-import type { RunConfig } from "../facts/config.ts";
 import type { Attempts } from "./attempts.ts";
 
 /** Maximum number of values to try for one field of a fault. */
 const TRIES_MAX = 3;
 
 /** The fields of the configuration to reduce, in this order, each with the value to try. */
-const SMALLER_SIZES: readonly (readonly [LoadSize | "nodes", number])[] = [
+const SMALLER_SIZES = [
   ["lockClients", 0],
   ["watchClients", 0],
   ["storeClients", 0],
@@ -21,17 +19,13 @@ const SMALLER_SIZES: readonly (readonly [LoadSize | "nodes", number])[] = [
   ["kvClients", 1],
   ["nodes", 3],
   ["keys", 1],
-];
+] as const;
 
 /** Reduces the number of clients, nodes, keys and low limits, and tries disks that are never slow. */
 export async function reduceLoad(attempts: Attempts): Promise<void> {
   for (const [size, value] of attempts.best.config.plan === undefined ? SMALLER_SIZES : []) {
     const { config } = attempts.best;
-    if ((config[size] ?? 0) <= value || !(size === "nodes" || attempts.systemUnderTestFor(config).sizes.includes(size)))
-      continue;
-    const smaller: RunConfig = { ...config, [size]: value };
-    if (attempts.systemUnderTestFor(smaller).programs.length > 0)
-      await attempts.try({ ...attempts.best, config: smaller });
+    if ((config[size] ?? 0) > value) await attempts.try({ ...attempts.best, config: { ...config, [size]: value } });
   }
   const { slowDiskShare = 0, ...withFastDisks } = attempts.best.config;
   if (slowDiskShare > 0) await attempts.try({ ...attempts.best, config: withFastDisks });

@@ -36,12 +36,12 @@ test("a report shows the entries of maps, and its saved run fails again", async 
   assert.match(replayed.failure.text, /ann has an account/u);
 });
 
-test("with the option machine, a report names the entry in which replicas differ", async () => {
+test("a report names the entry in which replicas differ", async () => {
   let cents = 0;
   const machine = defineAccounts((map) => map.with("bob", { cents: cents++ }));
-  const client = (caller) => caller.call(machine.name, machine.codecs.command.encode(ANN));
+  const client = (q) => q.machine(machine).call(ANN);
   const begin = () => void (cents = 0);
-  const { failure } = await simulate({ machine, clients: [client], begin, seeds: 1, nodes: 3, seconds: 1, faults: [] });
+  const { failure } = await simulate({ ...SMALL, machines: [machine], clients: [client], begin, nodes: 3 });
   assert.match(failure.text, /bob\.cents is \d+, not \d+/u);
 });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RELEASE } from "@quorate/base";
-import { fromReducer, machineClient } from "quorate";
+import { fromReducer } from "quorate";
 import { simulate } from "quorate/sim";
 
 const SMALL = { faults: [], seeds: 3, seconds: 0, nodes: 1, shrinkSeconds: 0 };
@@ -60,35 +60,28 @@ test("a replay whose calls the clients no longer make neither passes a wrong fix
   assert.equal(wrong.failure.witness, '"a" exists');
 });
 
-test("with the option machine, the search finds the bug that the replay of another release misses", async () => {
+test("the search finds the bug of a machine that the replay of another release misses", async () => {
   const machine = fromReducer({ name: "total", version: 1, initial: 0, apply: (sum, by) => [sum + by, null] });
-  const adding = (by, faults) => ({
+  const options = {
     ...SMALL,
-    machine,
-    faults,
+    machines: [machine],
     seconds: 0.1,
+    settleSeconds: 0,
     clients: [
-      async (caller) =>
-        void (await machineClient(caller, machine)
-          .call(by)
+      async (q) =>
+        void (await q
+          .machine(machine)
+          .call(-1)
           .catch(() => 0)),
     ],
-    invariants: [async (caller) => ((await machineClient(caller, machine).read(null)) < 0 ? "negative" : null)],
-  });
-  const inApplication = (await simulated(adding(-1, []))).failure;
-  const inModels = (await simulated(adding(-1, ["delay"]))).failure;
-  const noCall = unnamed({ ...inApplication.replay, calls: [] });
-  for (const { faults, replay } of [
-    { faults: [], replay: noCall },
-    { faults: [], replay: unnamed({ ...inApplication, replay: noCall, hash: "0" }) },
-    { faults: ["delay"], replay: unnamed({ ...inModels, config: { ...inModels.config, omittedCalls: ["1:1"] } }) },
-  ]) {
-    const { failure, isSame, notice } = await simulated({ ...adding(-1, faults), replay });
-    assert.deepEqual([failure.witness, isSame], ["negative", false]);
+    invariants: [async (q) => ((await q.machine(machine).read(null)) < 0 ? "negative" : null)],
+  };
+  const found = (await simulated(options)).failure;
+  const noCall = unnamed({ ...found.replay, calls: [] });
+  const asFile = { format: 2, machines: found.machines, invariant: "U1", seed: found.seed, hash: "0", replay: noCall };
+  for (const replay of [noCall, asFile]) {
+    const { failure, notice } = await simulated({ ...options, replay });
+    assert.equal(failure.witness, "negative");
     assert.match(notice, /names no release.*ordinary search/u);
   }
-  const again = await simulated({ ...adding(-1, ["delay"]), replay: viaJson(inModels) });
-  assert.deepEqual([again.failure.release, again.isSame, again.notice], [RELEASE, true, undefined]);
-  const mended = await simulated({ ...adding(1, ["delay"]), replay: viaJson(inModels) });
-  assert.deepEqual([mended.failure, mended.runs, mended.notice], [null, 1, undefined]);
 });

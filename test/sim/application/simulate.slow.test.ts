@@ -5,7 +5,7 @@ import { operation } from "@quorate/kv";
 import { fromReducer, keyed, refuse, type Room } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import type { Quorate } from "@quorate/sdk";
-import { type ApplicationOptions, simulate } from "@quorate/sim";
+import { type SimulationOptions, simulate } from "@quorate/sim";
 import {
   announce,
   discover,
@@ -15,6 +15,8 @@ import {
   rateLimiter,
   whileLeader,
 } from "../../../packages/sdk/src/recipes/index.ts";
+
+type Client = NonNullable<SimulationOptions["clients"]>[number];
 
 const accounts = keyed(
   fromReducer({
@@ -27,8 +29,8 @@ const accounts = keyed(
 const tally = fromReducer({ name: "tally", version: 1, initial: 0, apply: (sum, add: number) => [sum + add, null] });
 const NAMES = ["ann", "ben", "eve"];
 
-function bank(transfer: (q: Quorate, from: string, to: string, count: number) => Promise<unknown>): ApplicationOptions {
-  const client: ApplicationOptions["clients"][number] = async (q, { random, sleep, isLoaded }) => {
+function bank(transfer: (q: Quorate, from: string, to: string, count: number) => Promise<unknown>): SimulationOptions {
+  const client: Client = async (q, { random, sleep, isLoaded }) => {
     for (let count = 0; isLoaded(); count++) {
       const from = Math.floor(3 * random(count));
       await transfer(q, NAMES[from]!, NAMES[(from + 1) % 3]!, count).catch((error: unknown) => {
@@ -143,22 +145,23 @@ test("an effect that its target always refuses is a failure", async () => {
   );
 });
 
-test("wrong options are refused, and so is a keyed client without `machines`", async () => {
+test("wrong options are refused, and the option `machine` with advice that works", async () => {
   await assert.rejects(simulate({ ...right, faults: ["crash" as never] }), {
     code: "BAD_OPTION",
     message: /client-kill/u,
   });
-  await assert.rejects(simulate({ ...right, machine: tally } as never), { code: "BAD_OPTION" });
-  const client = async (caller: unknown) => void (await (caller as Quorate).keyed(accounts).at("a").call(1));
-  const { failure } = await simulate({
-    machine: accounts,
-    clients: [client],
-    faults: [],
-    seeds: 1,
-    seconds: 1,
-    nodes: 1,
-  });
-  assert.match(failure!.witness, /machines: \[/u);
+  const clients = [async (q: Quorate) => void (await q.keyed(accounts).at("a").call(1))];
+  const options = { clients, faults: [], seeds: 1, seconds: 1, nodes: 1 };
+  for (const wrong of [
+    { machine: accounts, next: accounts },
+    { machine: accounts, machines: [accounts] },
+  ])
+    await assert.rejects(simulate({ ...options, ...wrong } as never), {
+      code: "BAD_OPTION",
+      message: /no option machine\. Pass machines: \[yourMachine\], and make next a list/u,
+    });
+  const { failure } = await simulate({ ...options, machines: [accounts], next: [accounts] });
+  assert.equal(failure, null, failure?.text);
 });
 
 test("machineSuite takes several machines, and checks their effects, also those of timers", () => {
@@ -219,7 +222,7 @@ test("machineSuite takes the commands and queries of one room", () => {
 
 test("the recipes run under faults, and a seed repeats their random choices", async () => {
   let runs: string[] = [];
-  const client: ApplicationOptions["clients"][number] = async (q, { sleep, isLoaded, number }) => {
+  const client: Client = async (q, { sleep, isLoaded, number }) => {
     const stop = new AbortController();
     const { signal } = stop;
     const mails = jobQueue<number>(q, "mails");
@@ -309,7 +312,7 @@ test("rooms are upgraded under faults, and a wrong upgrade is found", async () =
   const next = [inCents((sum) => sum * 100), tally, added];
   assert.equal((await simulate({ ...options, next, seeds: 2 })).failure?.text, undefined);
 
-  const find = async (rooms: ApplicationOptions["machines"][number]) =>
+  const find = async (rooms: NonNullable<SimulationOptions["machines"]>[number]) =>
     (await simulate({ ...options, next: [rooms, tally], replay: { seed: 1, faults: [], calls: null } })).failure!.text;
   assert.match(await find(inCents((sum) => sum)), /^U1 in seed 1: the sum is 300\n[^]* s: upgrade of /u);
   assert.match(await find(inCents(() => assert.fail("broken"))), /^X3 .*broken/u);

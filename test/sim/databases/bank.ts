@@ -1,5 +1,5 @@
 /** Two customers move money between three accounts, through two servers of services/bank.mjs. A benchmark uses this too. */
-import { type Database, type LoadTools, type ServiceOptions, startPostgres } from "quorate/sim";
+import { type Database, type LoadTools, type SimulationOptions, startPostgres } from "quorate/sim";
 import { POSTGRES_URL, query } from "./servers.ts";
 
 const SCHEMA = `
@@ -11,7 +11,7 @@ export function startBankDatabase(): Promise<Database> {
   return startPostgres({ setUp: (url) => query(SCHEMA, url) });
 }
 
-export function bankOptions(db: Database, locking: "" | "FOR UPDATE"): ServiceOptions {
+export function bankOptions(db: Database, locking: "" | "FOR UPDATE"): SimulationOptions {
   const web = {
     entry: new URL("services/bank.mjs", import.meta.url),
     env: { DATABASE_URL: POSTGRES_URL, LOCKING: locking },

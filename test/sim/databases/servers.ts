@@ -1,6 +1,6 @@
 /** What the tests of simulated databases share. */
 import assert from "node:assert/strict";
-import { type Database, type ServiceOptions, simulate } from "quorate/sim";
+import { type Database, type SimulationOptions, simulate } from "quorate/sim";
 import { Redis } from "ioredis";
 import pg from "pg";
 import { POSTGRES } from "../../../sim/src/application/databases/postgres/server.ts";
@@ -51,7 +51,7 @@ export async function query(sql: string, url: string = POSTGRES_URL): Promise<pg
 export async function runOnce<T>(
   db: Database,
   work: () => Promise<T>,
-  options: Partial<ServiceOptions> = {},
+  options: Partial<SimulationOptions> = {},
 ): Promise<T> {
   let result: T;
   const client = async () => void (result = await work());

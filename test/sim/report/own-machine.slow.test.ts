@@ -1,15 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cbor, decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
-import {
-  type Caller,
-  fromReducer,
-  type MachineDefinition,
-  recordImage,
-  recordRestore,
-  type Shape,
-} from "@quorate/machine";
-import { type ClientProgram, type Failure, type FaultKind, simulate, tracePage } from "@quorate/sim";
+import { fromReducer, type MachineDefinition, recordImage, recordRestore, type Shape } from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
+import { type ApplicationFault, type Failure, type LoadTools, simulate, tracePage } from "@quorate/sim";
 
 /**
  * Finds a bug in a state machine. Two clients send it one command after the other.
@@ -19,20 +13,21 @@ import { type ClientProgram, type Failure, type FaultKind, simulate, tracePage }
 async function failureOf<S extends Shape>(
   machine: MachineDefinition<S>,
   command: (count: number) => S["command"],
-  faults: readonly FaultKind[] = [],
+  faults: readonly ApplicationFault[] = [],
 ): Promise<Failure> {
-  const call = (caller: Caller, count: number): Promise<unknown> =>
-    caller.call(machine.name, machine.codecs.command.encode(command(count)));
-  const client: ClientProgram = async (caller, { sleep, random, isLoaded }) => {
+  const client = async (q: Quorate, { sleep, random, isLoaded }: LoadTools) => {
     for (let count = 1; isLoaded(); count++) {
       await sleep(200 * random(count));
-      await call(caller, count).catch((error: unknown) => {
-        if (!(error instanceof QuorateError)) throw error;
-      });
+      await q
+        .machine(machine)
+        .call(command(count))
+        .catch((error: unknown) => {
+          if (!(error instanceof QuorateError)) throw error;
+        });
     }
   };
   const { failure } = await simulate({
-    machine,
+    machines: [machine],
     clients: [client, client],
     faults,
     seconds: 4,
@@ -90,7 +85,7 @@ test("if replicas have different states but equal results, the report names the 
     bank((balance, receipt) => [balance + (++applied % 7 === 0 ? 1 : 0), receipt]),
     deposit,
   );
-  assert.equal(failure.invariant, "D3");
+  assert.equal(failure.invariant, "D5");
   assert.match(
     failure.witness,
     /^node \d has another state after slot \d+ than node \d: bank\.(anna|ben) is \d+, not \d+/u,

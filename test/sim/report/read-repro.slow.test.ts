@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { configOf, type Repro, readRepro, scheduleOf } from "@quorate/sim";
+import { configOf, type Repro, readRepro, replayRepro, scheduleOf } from "@quorate/sim";
 import { finished } from "../../quorate/command.ts";
 import { simulatorCommand } from "../command.ts";
 
@@ -58,7 +58,16 @@ test("the command that is to replay what it cannot says so in one line, and exit
   const file = saved(JSON.stringify({ ...GOOD, machines: ["counter"] }));
   const { code, stderr } = await finished(spawn(process.execPath, [...words, file]));
   assert.equal(code, 2);
-  assert.match(stderr, /^This is a run of "counter", and here is "kv" and "lock" and "probe"\. .*simulate\(.*\n$/u);
+  assert.match(
+    stderr,
+    /^This is a run of "counter", and here is "kv" and "lock" and "probe"\. .*release that saved it\.\n$/u,
+  );
+});
+
+test("a saved run of an unknown scenario is refused before it runs", async () => {
+  const plan = { scenario: "one-site", workloads: ["knitting"], turn: 0 };
+  const file = saved(JSON.stringify({ ...GOOD, machines: ["kv", "lock", "probe"], config: { ...config, plan } }));
+  await assert.rejects(replayRepro(readRepro(file)), { code: "BAD_REPRO", message: /needs "knitting"/u });
 });
 
 test("the command searches in place of another release's replay that passes, and exits with 1", async () => {

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
-import { type Caller, fromReducer } from "@quorate/machine";
-import { type ClientProgram, simulate } from "@quorate/sim";
+import { QuorateError } from "@quorate/base";
+import { fromReducer } from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
+import { type LoadTools, simulate } from "@quorate/sim";
 
 type Command = "open" | "close" | "write" | "look";
 const COMMANDS: readonly Command[] = ["write", "look", "open", "look", "write", "close", "look"];
@@ -21,24 +22,31 @@ const file = fromReducer<{ open: boolean; closed: number; written: number }, Com
 });
 
 test("a failure that needs four calls is shrunk to four calls", async () => {
-  const call = async (caller: Caller, command: Command): Promise<string> =>
-    decodeCbor((await caller.call("file", encodeCbor(command))).bytes) as string;
-  const client: ClientProgram = async (caller, { sleep, random, isLoaded, violated }) => {
+  const client = async (q: Quorate, { sleep, random, isLoaded, violated }: LoadTools) => {
     for (let count = 1; isLoaded(); count++) {
       await sleep(200 * random(count));
       const command = COMMANDS[Math.floor(COMMANDS.length * random(1000 + count))]!;
-      const result = await call(caller, command).catch((error: unknown) => {
-        if (!(error instanceof QuorateError)) throw error;
-      });
+      const result = await q
+        .machine(file)
+        .call(command)
+        .catch((error: unknown) => {
+          if (!(error instanceof QuorateError)) throw error;
+        });
       if (result === "written to a closed file") violated("a closed file was written to");
     }
   };
   const clients = [client, client, client];
-  const { failure } = await simulate({ machine: file, clients, faults: ["kill", "delay"], seconds: 10, nodes: 3 });
+  const { failure } = await simulate({
+    machines: [file],
+    clients,
+    faults: ["kill", "slow-link"],
+    seconds: 10,
+    shrinkSeconds: Infinity,
+  });
   assert.equal(failure?.witness, "a closed file was written to");
-  const calls = failure.trace.events.filter(({ kind }) => kind === "call").map(({ text }) => text);
+  const calls = failure.calls.map((line) => /file\.call\("(\w+)"\)/u.exec(line)?.[1]);
   // Clients call concurrently, so the write may be sent before a close that is applied first.
-  assert.deepEqual(calls.toSorted(), ['file "close"', 'file "close"', 'file "close"', 'file "write"']);
+  assert.deepEqual(calls.toSorted(), ["close", "close", "close", "write"]);
   assert.ok(
     failure.shrinkLog.some((line) => /^calls: \d+ → 4$/u.test(line)),
     failure.shrinkLog.join("\n"),
@@ -47,9 +55,9 @@ test("a failure that needs four calls is shrunk to four calls", async () => {
 
 test("a client program may end early, and a fault may then kill its process", async () => {
   const { failure } = await simulate({
-    machine: file,
+    machines: [file],
     clients: [async () => undefined],
-    faults: ["client-death"],
+    faults: ["client-kill"],
     seconds: 3,
     nodes: 3,
     seeds: 3,

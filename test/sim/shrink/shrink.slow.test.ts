@@ -10,6 +10,7 @@ import {
   readRepro,
   type RecordedFailure,
   recordFailure,
+  replayRepro,
   runOnce,
   scheduleOf,
   writeFailure,
@@ -54,6 +55,7 @@ test("reads that skip the leader are found by what was acknowledged before them,
   assert.ok(before > failure.schedule.length, "there was something to shrink");
   assert.ok(failure.schedule.length <= 2, `${failure.schedule.length} faults are left`);
   assert.equal(failure.whyNecessary.length, failure.schedule.length);
+  assert.match(failure.shrinkLog.join("\n"), /^calls: \d+ → \d+$/mu);
 
   const { trace } = failure;
   assert.equal(trace.events.at(-1)?.kind, "violation");
@@ -68,11 +70,11 @@ test("reads that skip the leader are found by what was acknowledged before them,
   try {
     const [file, text, page, shiviz] = writeFailure(folder, failure);
     const repro = readRepro(file!);
-    const again = await runOnce(repro.config, repro.seed, repro.schedule);
-    assert.equal(again.hash, repro.hash);
-    assert.equal(again.violation?.witness, repro.witness);
+    const again = await replayRepro(repro);
+    assert.deepEqual([again.isSame, again.hash], [true, repro.hash]);
+    assert.deepEqual([again.failure?.witness, again.failure?.faultList], [repro.witness, repro.faultList]);
     assert.ok(readFileSync(text!, "utf8").includes(repro.witness));
-    assert.ok(readFileSync(page!, "utf8").startsWith("<!doctype html>"));
+    assert.match(readFileSync(page!, "utf8"), /^<!doctype html>.*To replay: <code>npm run sim -- --replay repro-/su);
     assert.ok(readFileSync(shiviz!, "utf8").includes("node1 {"));
   } finally {
     rmSync(folder, { recursive: true });

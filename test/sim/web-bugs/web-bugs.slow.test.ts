@@ -4,7 +4,7 @@
  */
 import assert, { AssertionError } from "node:assert/strict";
 import { test } from "node:test";
-import { type ServiceOptions, simulate } from "quorate/sim";
+import { type SimulationOptions, simulate } from "quorate/sim";
 import { releaseTest } from "../../abridged.ts";
 
 type Urls = Readonly<Record<string, string>>;
@@ -29,7 +29,7 @@ const BUGS = [
   { name: "unfenced-lease", seed: 17, witness: /acknowledged item .* is lost/u, declare: releaseTest },
 ];
 
-async function optionsOf(name: string, hasBug: boolean): Promise<ServiceOptions> {
+async function optionsOf(name: string, hasBug: boolean): Promise<SimulationOptions> {
   const url = new URL(`programs/${name}/scenario.mjs`, import.meta.url);
   const { services, client, check } = (await import(url.href)) as Scenario;
   const urls = Object.fromEntries(Object.keys(services).map((host) => [host, `http://${host}:3000`]));

@@ -122,7 +122,7 @@ class Counting extends IgnoringObserver {
 
 test("a run that is observed is the same run, and its observer is told of everything", async () => {
   const seen = new Counting();
-  const observed = await runOnce(CONFIG, 7, FAULTS, undefined, [seen]);
+  const observed = await runOnce(CONFIG, 7, FAULTS, [seen]);
   const alone = await runOnce(CONFIG, 7, FAULTS);
   assert.equal(observed.violation, null);
   assert.equal(observed.hash, alone.hash);
@@ -173,7 +173,7 @@ test("a sync is told of as failed when its process hears of it, not as it begins
     }
   }
   const faults: readonly Fault[] = [{ kind: "disk-error", gapMs: 1000, forMs: 500, node: 1, peer: 0, randomBits: 0 }];
-  await runOnce(CONFIG, 7, faults, undefined, [new Failures()]);
+  await runOnce(CONFIG, 7, faults, [new Failures()]);
   assert.match(told[0]!, /^sync 2 /u);
   assert.equal(told[1], told[0]!.replace("sync", "process"));
 });

@@ -36,7 +36,7 @@ export class Relay {
   readonly #server: PrivateServer;
   readonly #timeoutMs: number;
   readonly #process: VirtualPlatform = findContext()!.process!;
-  readonly #tcp: TcpStack = this.#process.tcp!;
+  readonly #tcp: TcpStack = this.#process.tcp;
   readonly #pairs = new Set<Pair>();
   readonly #booted: Promise<RunningServer>;
   /** Resolves when the latest step has ended. */
@@ -128,7 +128,7 @@ export class Relay {
     outsideOfRun(() => {
       const ended = this.#steps.then(perform).catch((error: Error) => this.#fail(error));
       this.#steps = ended;
-      this.#process.time!.hold(ended);
+      this.#process.time.hold(ended);
     });
     this.#tcp.after(0, () => {
       this.#setTimer(dueUs);

@@ -76,7 +76,7 @@ function chooseTheme(seed: number, names: readonly ApplicationFault[]): Theme {
 function chooseMode(run: ApplicationRun, theme: Theme, names: readonly ApplicationFault[], nodes: number): Mode {
   const { aimed, faults } = run;
   if (names.length === 0) return "scripted";
-  // An earlier release may have given this seed a schedule. Those that saved no `aimed` gave one to every seed.
+  // This serves old saved runs: their seed may have had a schedule, and it always had one if they lack `aimed`.
   const replaysSchedule = faults === null ? aimed === undefined : faults.length > 0;
   if (hasClusterFault(names, nodes) && (replaysSchedule || (run.hasSchedule ?? theme.hasSchedule))) {
     const isAimed = aimed === null ? theme.kinds.length > 0 : aimed !== undefined && aimed.length > 0;

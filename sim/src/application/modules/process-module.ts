@@ -8,7 +8,7 @@ import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { QuorateError } from "@quorate/base";
 import { isolateFiles } from "../platform/files/isolate.ts";
-import type { AnyOptions, CompiledProcess, ProcessOptions, ServiceOptions, SimulationOptions } from "../options.ts";
+import type { AnyOptions, CompiledProcess, ProcessOptions, SimulationOptions } from "../options.ts";
 import { setEnvironment } from "../platform/environment.ts";
 import { printToStderr } from "../platform/real-process.ts";
 import { runEntry } from "./entry.ts";
@@ -21,11 +21,11 @@ import { Sources, USE_ENTRY } from "./sources.ts";
  *
  * @throws QuorateError `BAD_OPTION` if a module or one of its static imports cannot be compiled.
  */
-export function withCompiledModules({ processes, ...options }: SimulationOptions | ServiceOptions): AnyOptions {
+export function withCompiledModules({ processes, ...options }: SimulationOptions): AnyOptions {
   if (processes === undefined) return options;
   const { print = printToStderr } = options;
   const sources = new Sources((text) => print(`simulate: warning: ${text}`));
-  const mains = Object.entries<ServiceOptions["processes"][string]>(processes).map(([name, given]) => {
+  const mains = Object.entries(processes).map(([name, given]) => {
     const settings = typeof given === "function" || "href" in given ? { main: given } : given;
     return [name, compileProcess(sources, name, settings)] as const;
   });

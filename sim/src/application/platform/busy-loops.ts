@@ -22,7 +22,7 @@ interface Moment {
 const moments = new WeakMap<VirtualPlatform, Moment>();
 
 function findMoment(process: VirtualPlatform): Moment {
-  const atMs = process.time?.nowMs ?? process.clock.nowMs();
+  const atMs = process.time.nowMs;
   let moment = moments.get(process);
   if (moment?.atMs !== atMs) moments.set(process, (moment = { atMs, spent: 0, failure: null }));
   return moment;

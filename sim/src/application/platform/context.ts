@@ -43,12 +43,9 @@ export interface VirtualPlatform {
   readonly whenEnded: (ended: () => void) => void;
   /** Absent in `begin` and the invariants. */
   readonly identity?: Identity;
-  /** Without it, each real wait fails the run. */
-  readonly time?: Pick<RunningTime, "hold" | "endTask" | "nowMs">;
-  /** Without it, each socket fails the run. */
-  readonly tcp?: TcpStack;
-  /** Without it, the process uses files as a client does. */
-  readonly files?: FileSettings;
+  readonly time: Pick<RunningTime, "hold" | "endTask" | "nowMs">;
+  readonly tcp: TcpStack;
+  readonly files: FileSettings;
   /** Without it, `connect()` fails the run. */
   readonly connect?: Simulation["connect"];
 }

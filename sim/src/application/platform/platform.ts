@@ -67,9 +67,9 @@ export function preparePlatform(): void {
 
 export function withVirtualPlatform<T>(
   work: () => Promise<T>,
-  warnOfFile: RunScope["warnOfFile"],
-  tracesTicks: boolean = true,
-  warnings: Set<string> = new Set(),
+  warnOfFile: (warning: string) => void,
+  tracesTicks: boolean,
+  warnings: Set<string>,
 ): Promise<T> {
   if (findContext() !== undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate cannot be called within a simulated run.");
@@ -164,7 +164,7 @@ export function enterPlatform(platform: Omit<VirtualPlatform, "loop">): <T>(run:
   const context = { run: contexts.getStore()!.run, standIns, process };
   return (run) => {
     // Only at the end of a task have all ticks run, and does Node look for unhandled rejections.
-    time?.endTask();
+    time.endTask();
     try {
       return contexts.run(context, run);
     } catch (error) {

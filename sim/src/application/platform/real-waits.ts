@@ -39,7 +39,7 @@ interface Globals {
 /** Stops virtual time until the returned function is called. The caller is a simulated process. */
 export function holdTime(what: string): () => void {
   const { run, process } = findContext()!;
-  if (process?.time === undefined) {
+  if (process === undefined) {
     reportEscape(`waits in real time for ${what}`, USE_A_FAKE);
     return () => undefined;
   }

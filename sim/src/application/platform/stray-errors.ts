@@ -45,8 +45,7 @@ export const strayErrorPatch: Patch = {
   names: ["emit"],
   handle({ context: { process, run }, values: [event, error, promise], proceed }) {
     const what = typeof event === "string" && Object.hasOwn(EVENTS, event) ? EVENTS[event] : undefined;
-    // Without real turns between the steps, the error comes after its run has passed.
-    if (process === undefined || (process.time === undefined && !run.isOver) || what === undefined) return proceed();
+    if (process === undefined || what === undefined) return proceed();
     const origin = origins.get(error as object);
     const text =
       origin === undefined ? withoutOwnFrames(describeError(error)) : `${origin} failed with ${String(error)}`;

@@ -48,10 +48,12 @@ export async function repeatSavedRun(options: AnyOptions, saved: SavedRun): Prom
 function findRun(saved: SavedRun): ApplicationRun {
   const run = "format" in saved ? saved.replay : saved;
   if (run === undefined) {
-    const message = "simulate: this saved run needs the option machine, with which it was found.";
+    const message =
+      "simulate: this saved run cannot be replayed, because simulate({ machine }) of Quorate 0.8.0 or earlier, or " +
+      "npm run sim, has found it. Leave out the option replay to search anew, or replay it with the program and release that saved it.";
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
-  // Replays without `aimed` stem from releases that gave calls other ids.
+  // This serves old saved runs: those without `aimed` have other ids for their calls.
   return run.aimed === undefined ? { ...run, calls: null } : run;
 }
 

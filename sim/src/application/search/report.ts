@@ -3,7 +3,7 @@ import { INVARIANTS } from "../../facts/catalogue.ts";
 import { ORIGIN } from "../../report/origin.ts";
 import type { Failure } from "../../report/write-failure.ts";
 import type { CallTally } from "../story/call-tally.ts";
-import type { AnyOptions, ApplicationFailure, ReportOptions } from "../options.ts";
+import type { AnyOptions, ApplicationFailure } from "../options.ts";
 import { withoutOwnFrames } from "../platform/call-site.ts";
 import type { RunOutcome } from "../run/run.ts";
 import { runSaved } from "./run-saved.ts";
@@ -78,7 +78,7 @@ function explainFlaky(failed: RunOutcome, passed: RunOutcome): string {
   return `This run does not fail each time. ${why}`;
 }
 
-/** With `machines` or `app`, users know replicas that differ as D5, whether in their results or only in their states. */
+/** Users know replicas that differ as D5, whether in their results or only in their states. */
 export function withStatesAsD5(failure: WholeFailure): WholeFailure {
   if (failure.invariant !== "D3") return failure;
   return { ...failure, invariant: "D5", text: failure.text.replace("D3", "D5") };
@@ -91,9 +91,8 @@ export function withHiddenTrace(failure: WholeFailure): ApplicationFailure {
   return failure;
 }
 
-export function zeroCounts(options: ReportOptions & Pick<AnyOptions, "nodes" | "processes">): Record<string, number> {
+export function zeroCounts(options: AnyOptions): Record<string, number> {
   const { conditions = [], nodes, processes } = options;
-  // In the older form, which has no processes, `nodes: 0` lets the seed decide.
   const isProtocol = nodes === 0 && processes !== undefined;
   const names = isProtocol
     ? [...Object.values(COUNTED_OF_HOSTS), COUNTED.kills, COUNTED.pauses]
@@ -109,13 +108,13 @@ export function addCounts(counts: Record<string, number>, more: ReadonlyMap<stri
 export function summarize(
   runs: number,
   counts: Readonly<Record<string, number>>,
-  tally?: CallTally,
-  hasClients: boolean = true,
+  tally: CallTally,
+  hasClients: boolean,
   unstruck: readonly string[] = [],
 ): string {
-  const refusing = tally?.ports.listRefusing() ?? [];
-  const neverDue = tally?.timers.listNeverDue() ?? [];
-  const unanswered = tally?.listUnanswered() ?? [];
+  const refusing = tally.ports.listRefusing();
+  const neverDue = tally.timers.listNeverDue();
+  const unanswered = tally.listUnanswered();
   const {
     [COUNTED.calls]: calls,
     [COUNTED.successes]: successes,
@@ -132,7 +131,7 @@ export function summarize(
   return [
     `simulate: no failure in ${runs} ${runs === 1 ? "run" : "runs"} ${calls === undefined ? "without nodes" : `with ${calls} calls, of which ${successes} succeeded`}`,
     ...(met.length === 0 ? [] : [`  ${met.map(([name, count]) => `${show(name)}: ${count}`).join(", ")}`]),
-    ...(tally?.replies.listServers() ?? []).map((line) => `  ${line}`),
+    ...tally.replies.listServers().map((line) => `  ${line}`),
     ...(neverDue.length === 0 ? [] : [`  These timers never came due: ${neverDue.join(", ")}`]),
     ...(unanswered.length === 0 ? [] : [`  These calls never reached their machine: ${unanswered.join(", ")}`]),
     ...(unstruck.length === 0 ? [] : [`  These faults never struck: ${unstruck.join("; ")}`]),

@@ -13,11 +13,20 @@ import {
   type ApplicationResult,
   type ApplicationRun,
   type ProcessOptions,
+  type SimulationOptions,
 } from "../options.ts";
 import { cpuSeconds, printToStderr } from "../platform/real-process.ts";
 import { HOST_FAULTS } from "../faults/mix.ts";
 import { repeatSavedRun } from "./replay.ts";
-import { addCounts, describeFailure, summarize, type WholeFailure, zeroCounts } from "./report.ts";
+import {
+  addCounts,
+  describeFailure,
+  summarize,
+  type WholeFailure,
+  withHiddenTrace,
+  withStatesAsD5,
+  zeroCounts,
+} from "./report.ts";
 import { runApplication, type RunOutcome } from "../run/run.ts";
 import { shrinkAcrossSeeds } from "./fewer-kinds.ts";
 import { runSaved } from "./run-saved.ts";
@@ -63,7 +72,6 @@ const processes: argument.ArgumentRule = (value) =>
 const ARGUMENTS = {
   options: argument.options({
     machines,
-    machine: () => "absent, because machines or app is given",
     next: machines,
     app: argument.fields({}),
     deploys: argument.listOf(argument.fields({})),
@@ -100,7 +108,14 @@ const WARNINGS_MAX = 10;
 /** Stands for all warnings about files, among those that were printed. */
 const ANY_FILE = "file";
 
-export function checkOptions(options: AnyOptions): void {
+export function checkOptions(options: SimulationOptions): void {
+  // As an unknown option, `machine` would cause only a warning, and the simulation would run without the machine.
+  if ((options as { readonly machine?: unknown } | undefined)?.machine !== undefined) {
+    const message =
+      "simulate: there is no option machine. Pass machines: [yourMachine], and make next a list too. " +
+      "Clients and invariants then call it by q.machine(yourMachine), or by q.keyed(yourMachine) if it is keyed.";
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
   argument.checkArguments("simulate", ARGUMENTS, [options]);
   if (options.clients === undefined && options.processes === undefined)
     throw new QuorateError(
@@ -121,7 +136,7 @@ export function checkOptions(options: AnyOptions): void {
   }
 }
 
-function checkWithoutNodes(options: AnyOptions): void {
+function checkWithoutNodes(options: SimulationOptions): void {
   const needsNodes = (["machines", "next", "app"] as const).find((name) => options[name] !== undefined);
   if (needsNodes !== undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", `simulate: ${needsNodes} needs Quorate, but nodes is 0.`);
@@ -146,7 +161,7 @@ function checkDatabases(options: AnyOptions): void {
   }
 }
 
-export interface WholeResult extends ApplicationResult {
+interface WholeResult extends ApplicationResult {
   readonly failure: WholeFailure | null;
   readonly tally: CallTally;
   /** Why listed faults have not struck in a search without a failure. */
@@ -154,22 +169,17 @@ export interface WholeResult extends ApplicationResult {
 }
 
 /** Repeats the option `replay`, or searches for a failure. Prints the summary if there is none. */
-export async function simulateApplication(options: AnyOptions): Promise<WholeResult> {
+export async function simulateApplication(options: AnyOptions): Promise<ApplicationResult> {
   checkDatabases(options);
   const { replay, print = printToStderr } = options;
-  const hasOwnMachines = options.machines !== undefined || options.app !== undefined;
   const replayed = replay === undefined ? null : await replayApplication(options, replay);
-  const result = replayed ?? (await searchApplication(options, hasOwnMachines));
-  if (result.failure === null)
-    print(summarize(result.runs, result.counts, result.tally, options.clients !== undefined, result.unstruck));
-  return result;
+  const { tally, unstruck, failure, ...result } = replayed ?? (await searchApplication(options));
+  if (failure === null) print(summarize(result.runs, result.counts, tally, options.clients !== undefined, unstruck));
+  return { ...result, failure: failure && withHiddenTrace(withStatesAsD5(failure)) };
 }
 
 /** Returns null if the replay has shown nothing, so that a search must take its place. */
-export async function replayApplication(
-  options: AnyOptions,
-  saved: ApplicationRun | Repro,
-): Promise<WholeResult | null> {
+async function replayApplication(options: AnyOptions, saved: ApplicationRun | Repro): Promise<WholeResult | null> {
   const repeated = await repeatSavedRun(options, saved);
   if (repeated === null) return null;
   const { run, outcome } = repeated;
@@ -185,14 +195,10 @@ export async function replayApplication(
   return { runs: 1, simulatedSeconds: outcome.simulatedMs / 1000, counts, tally, failure };
 }
 
-/** @param needsClusterFaults - whether each seed must meet faults of the cluster, even if the option `faults` is absent. */
-export async function searchApplication(
-  options: AnyOptions,
-  needsClusterFaults: boolean = false,
-): Promise<WholeResult> {
+async function searchApplication(options: AnyOptions): Promise<WholeResult> {
   const struck = new Set<ApplicationFault>();
   let result = await searchSeeds(options, struck);
-  if (needsClusterFaults || options.faults !== undefined)
+  if (options.machines !== undefined || options.app !== undefined || options.faults !== undefined)
     result = await searchUnderClusterFaults(options, result, struck);
   return result.failure === null ? { ...result, unstruck: explainUnstruck(options, struck) } : result;
 }

@@ -1,4 +1,3 @@
-import { OWN_MACHINES } from "../../clients/quorate-under-test.ts";
 import type { Repro } from "../repro.ts";
 import { causalPast } from "../trace/causal-past.ts";
 import type { Trace } from "../trace/trace.ts";
@@ -68,14 +67,10 @@ ${PAGE_SCRIPT}</script></body></html>
 `;
 }
 
-/**
- * Returns the command or code that replays the saved run. The command line supports only Quorate's
- * own state machines.
- */
-function replayInstructions({ machines, seed, invariant }: Repro): string {
-  const file = `repro-${seed}-${invariant}.json`;
-  const isOwn = machines.join() === OWN_MACHINES.join();
-  return isOwn ? `npm run sim -- --replay ${file}` : `simulate({ …, replay: readRepro("${file}") })`;
+/** Returns the command or code that replays the saved run. Only the runs of `simulate` have the field `replay`. */
+function replayInstructions(repro: Repro): string {
+  const file = `repro-${repro.seed}-${repro.invariant}.json`;
+  return "replay" in repro ? `simulate({ …, replay: readRepro("${file}") })` : `npm run sim -- --replay ${file}`;
 }
 
 /**

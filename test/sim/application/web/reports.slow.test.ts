@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test } from "node:test";
-import { type LoadTools, type ServiceOptions, simulate } from "quorate/sim";
+import { type LoadTools, type SimulationOptions, simulate } from "quorate/sim";
 import type { Trace } from "../../../../sim/src/report/trace/trace.ts";
 
 function payments(): void {
@@ -19,7 +19,7 @@ const payAt =
       if (await fetch(`${origin}/charge/order${order}`, { method: "POST", signal }).catch(() => null)) order++;
   };
 
-const SHOP: ServiceOptions = {
+const SHOP: SimulationOptions = {
   nodes: 0,
   seeds: 50,
   faults: ["loss", "slow-link"],

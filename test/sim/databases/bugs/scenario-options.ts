@@ -1,5 +1,5 @@
 import { AssertionError } from "node:assert/strict";
-import { type Database, type ServiceOptions, startPostgres, startRedis } from "quorate/sim";
+import { type Database, type SimulationOptions, startPostgres, startRedis } from "quorate/sim";
 import { POSTGRES_URL } from "../servers.ts";
 
 type Urls = Readonly<Record<string, string>>;
@@ -16,7 +16,7 @@ interface Scenario {
 export async function prepareScenario(
   name: string,
   hasBug: boolean,
-): Promise<{ db: Database; options: ServiceOptions }> {
+): Promise<{ db: Database; options: SimulationOptions }> {
   const url = new URL(`programs/${name}/scenario.mjs`, import.meta.url);
   const { database, setUp, services, client, check } = (await import(url.href)) as Scenario;
   const db = await (database === "postgres" ? startPostgres : startRedis)({ setUp });
@@ -28,7 +28,7 @@ export async function prepareScenario(
     ([host, { file, env }]) => [host, { entry: new URL(file, url), env: { ...env, ...common } }] as const,
   );
   let notes: unknown[] = [];
-  const options: ServiceOptions = {
+  const options: SimulationOptions = {
     nodes: 0,
     shrinkSeconds: 0,
     print: () => undefined,

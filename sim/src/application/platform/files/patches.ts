@@ -96,7 +96,7 @@ function isOutput(file: unknown): boolean {
 function writeOutputByNumber({ context, values, proceed }: PatchedCall): unknown {
   const callback = values.at(-1);
   if (!isOutput(values[0]) || typeof callback !== "function") return proceed();
-  if (context.process?.time === undefined) return outsideOfRun(proceed);
+  if (context.process === undefined) return outsideOfRun(proceed);
   const release = holdTime("its output");
   const done = AsyncResource.bind((...results: unknown[]) => {
     release();

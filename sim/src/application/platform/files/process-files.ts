@@ -74,12 +74,12 @@ export class ProcessFiles {
 
   constructor(run: RunScope, process: VirtualPlatform) {
     const { clock, time, identity } = process;
-    const volume = run.volumes.volumeOf(identity?.host ?? 0, () => time?.nowMs ?? clock.nowMs());
+    const volume = run.volumes.volumeOf(identity?.host ?? 0, () => time.nowMs);
     this.#reference = new Reference(findProcess()!.loop);
     this.#run = run;
     this.#process = process;
     this.#firstFd = FIRST_FD + FDS_PER_LIFE * ((identity?.pid ?? 0) % FD_RANGES);
-    this.settings = process.files ?? { access: { kind: "mixed" }, after: clock.after };
+    this.settings = process.files;
     this.volume = volume;
     this.overlay = new Overlay({
       volume,
@@ -110,7 +110,7 @@ export class ProcessFiles {
     });
     // The calls of `begin` depend on what earlier runs have left behind, so they must take no virtual time.
     if (this.settings.access.kind === "real") {
-      this.#process.time?.endTask();
+      this.#process.time.endTask();
       return process.nextTick(complete);
     }
     findContext()?.releaseImport?.();

@@ -20,7 +20,7 @@ export function refuseFeature(feature: keyof typeof ADVICE): never {
 
 /** Fails the run if the caller can have no sockets. */
 export function requireStack({ process }: Context, what: string = USES_NETWORK): TcpStack {
-  if (process?.tcp === undefined) refuse(what, USE_A_FAKE);
+  if (process === undefined) refuse(what, USE_A_FAKE);
   if (!hasKnownInternals()) refuse(what, ADVICE.runtime);
   return process.tcp;
 }

@@ -67,8 +67,7 @@ function write({ self, proceed }: PatchedCall): unknown {
 function setIdleTimeout({ context: { process }, self, values: [ms], proceed }: PatchedCall): unknown {
   const socket = self as Socket;
   const key = findSymbol(socket, "timeout");
-  if (process?.tcp === undefined || key === undefined || isReal(socket) || socket.destroyed || ms === 0)
-    return proceed();
+  if (process === undefined || key === undefined || isReal(socket) || socket.destroyed || ms === 0) return proceed();
   const { tcp } = process;
   outsideOfRun(proceed);
   realTimers.clearTimeout(Reflect.get(socket, key) as NodeJS.Timeout);
