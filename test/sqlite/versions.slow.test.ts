@@ -38,6 +38,13 @@ const WRITES = [
   "UPDATE t SET label = ''; ALTER TABLE t DROP label; ALTER TABLE t ADD b; UPDATE t SET b = $",
   "SAVEPOINT s; DELETE FROM keyless; ROLLBACK TO s; UPDATE keyless SET a = $; RELEASE s",
 ];
+const LOCAL_DATE = "INSERT INTO t VALUES (date(0, 'unixepoch', 'localtime'))";
+/** The entry that 0.7.0 and 0.8.0 append to a log with lists, before their first other command. */
+const FENCE = [
+  ['SELECT sqlite_source_id() AS "This entry halts replicas of 0.5.0. Move them to quorate/sqlite."'],
+  ["CREATE TABLE quorate_fence (id INTEGER PRIMARY KEY AUTOINCREMENT)"],
+  ["INSERT INTO quorate_fence VALUES (9223372036854775807), (NULL)"],
+];
 
 const scriptOf = (sql: string) => ({ ...sqlCommand([]), sql });
 
@@ -182,28 +189,39 @@ test("a file that was changed without a checksum is compared once a second repli
   await Promise.all([changed.close(), fresh.close()]);
 });
 
-test("lists that 0.5.0 ran differently are named, and one fence precedes newer commands", NEEDS_SQLITE, async (t) => {
+test("stored lists that 0.5.0 ran differently are named, and calls follow them directly", NEEDS_SQLITE, async (t) => {
   const { q, warnings, open } = await start(t);
-  const local = "INSERT INTO t VALUES (date(0, 'unixepoch', 'localtime'))";
-  for (const sql of ["CREATE TABLE t (a)", local, "INSERT INTO t VALUES (strftime('%s'))", "SELECT wrong"])
+  for (const sql of ["CREATE TABLE t (a)", LOCAL_DATE, "INSERT INTO t VALUES (strftime('%s'))", "SELECT wrong"])
     await q.log("db").append([[sql]]);
   for (let life = 0; life < 2; life++) {
     const replica = await open("a.db");
-    await Promise.all([replica.run("SELECT 1"), replica.run("SELECT 2"), replica.call([[local]])]);
-    assert.deepEqual(replica.store.query("SELECT 1 FROM sqlite_schema WHERE name LIKE '%fence'"), []);
+    await Promise.all([replica.run("SELECT 1"), replica.run("SELECT 2")]);
     await replica.close();
   }
   assert.deepEqual(
     warnings.map((text) => /entry (\d+) differently.*INSERT/u.exec(text)?.[1]),
     ["2", "3"],
   );
-  const [fence, ...calls] = (await q.log("db").read({ after: 4 })).map(({ value }) => value.sql ?? value);
   assert.deepEqual(
-    calls.map(([[sql]]) => sql),
-    ["SELECT 1", "SELECT 2", local, "SELECT 1", "SELECT 2", local],
+    (await q.log("db").read({ after: 4 })).map(({ value }) => value.sql[0][0]),
+    ["SELECT 1", "SELECT 2", "SELECT 1", "SELECT 2"],
   );
-  using plain = new DatabaseSync(":memory:");
-  assert.throws(() => fence.map(([sql]) => plain.exec(sql)), { errcode: 13 }, "the store of 0.5.0 halts at this code");
+});
+
+test("the lists of a replica of 0.8.0 are applied, and its fence changes nothing", NEEDS_SQLITE, async (t) => {
+  const { q, warnings, storeOf, open } = await start(t);
+  const store = storeOf("old.db");
+  const old = await open("old.db", { ...store, [STORE_VERSIONS]: { ...store[STORE_VERSIONS], checkCall: undefined } });
+  await old.call([["CREATE TABLE t (a)"], ["INSERT INTO t VALUES (?)", "listed"], [LOCAL_DATE]]);
+  assert.match((await old.call(FENCE)).error, /sqlite_source_id/u);
+  const keys = q.tenants("log.db").at("snapshots");
+  await keys.put("manifest", JSON.stringify({ version: 2, number: 0, writer: "", snapshots: [] }));
+  await keys.put("fence", JSON.stringify({ index: 2 }));
+  const fresh = await open("new.db");
+  assert.deepEqual((await fresh.run("SELECT a FROM t")).rows, [{ a: "listed" }, { a: "1970-01-01" }]);
+  assert.deepEqual(fresh.store.query("SELECT 1 FROM sqlite_schema WHERE name LIKE '%fence'"), []);
+  assert.deepEqual(warnings, []);
+  await Promise.all([old.close(), fresh.close()]);
 });
 
 test("a list after a seed is not named, because 0.5.0 cannot have run it", NEEDS_SQLITE, async (t) => {

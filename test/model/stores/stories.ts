@@ -150,24 +150,24 @@ export class Story {
     assert.deepEqual(mixed, [], "a store has entries of two histories");
   }
 
-  /** Of two replicas that differ, exactly one warns at each marker. */
+  /** Of two replicas that differ, each warns once at each marker. */
   async compare({ client }: Caller, { rounds, habits }): Promise<void> {
-    const [replicas, { keys }] = [this.#replicas, this.#snapshots];
+    const replicas = this.#replicas;
     const both = [await replicas.open(client, habits), await replicas.open(this.#run.rival.client, habits)];
     for (const { allowed } of both) allowed.push(/differs from another one/u);
-    let [markers, differences] = [0, 0];
+    for (const replica of both) await replicas.barrier(replica);
+    let differences = 0;
     for (const { before, after, asker, isSkewed } of rounds) {
       both[1]!.store.isSkewed = isSkewed;
       // One batch has the marker among commands.
       const own = both[asker]!;
       const appending = replicas.append(before, own.client);
-      await Promise.all([appending, own.handle.compare(), replicas.append(after, own.client)]);
-      assert.equal((await keys.count({ prefix: "digest/" })).count, ++markers, "compare has not waited for its digest");
+      const [, found] = await Promise.all([appending, own.handle.compare(), replicas.append(after, own.client)]);
+      assert.equal(found[isSkewed ? "differing" : "agreeing"].length, 1, "compare has not waited for the other vote");
       await replicas.append(1);
       for (const replica of both) await replicas.barrier(replica);
       if (isSkewed) differences += 1;
-      const count = () => both.flatMap(({ warnings }) => warnings).length;
-      await eventually(this.#run, () => assert.equal(count(), differences));
+      for (const { warnings } of both) await eventually(this.#run, () => assert.equal(warnings.length, differences));
     }
     for (const replica of both) await replicas.close(replica);
   }

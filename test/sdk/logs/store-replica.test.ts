@@ -163,6 +163,19 @@ test("compare warns only if the stores differ, and no store gets its marker", as
   assert.match(warnings[0], /differs from another one at entry 3/u);
 });
 
+test("a replica that was stopped during compare warns at its next start if it differs", async (t) => {
+  const { world, open, warnings } = await start(t);
+  const [running, stopped] = [await open(), await open()];
+  await stopped.call("a");
+  await stopped.close();
+  stopped.store.disk.list[0] = "random";
+  await running.compare();
+  assert.deepEqual(warnings, []);
+  await open(listStore(stopped.store.disk));
+  await world.until(() => warnings[0]);
+  assert.match(warnings[0], /differs from another one at entry 2/u);
+});
+
 test("compare awaits a replica that has just loaded a snapshot", async (t) => {
   const { world, open, outrun } = await start(t);
   const writer = await outrun();

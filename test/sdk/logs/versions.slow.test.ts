@@ -65,7 +65,7 @@ async function start(t, options = {}) {
 
 test("a new format is refused until the last old replica has stopped", async (t) => {
   const { open } = await start(t);
-  const [old, fresh] = [await open(listStore()), await open(versioned(2))];
+  const [old, fresh] = [await open(versioned(1)), await open(versioned(2))];
   await old.barrier();
   const refusal = { code: "REFUSED", outcome: "not-applied", detail: { cause: "old-replica" } };
   await Promise.all([assert.rejects(fresh.call({ format: 2 }), refusal), fresh.call("a")]);
@@ -187,27 +187,12 @@ test("calls beyond the sample reach a new version in a snapshot, and a trim dele
   await world.until(async () => (await countFirstPage()) === 0);
 });
 
-test("the calls of a replica of 0.7.0 are applied without a snapshot, unless it reports a conflict", async (t) => {
-  const { open, warnings } = await start(t);
-  const store = versioned(1);
-  store[STORE_VERSIONS].lastOutcome = () => null;
-  const old = await open(store);
-  for (const command of ["conflicting", "a"]) await old.call(command);
-  await old.close();
-  const report = {
-    owner: "old",
-    state: "following",
-    index: 2,
-    hasSnapshots: true,
-    holds: null,
-    engine: "version 1",
-    conflicts: [1],
-  };
-  await old.client.tenants("log.db").at("snapshots").put("replica/old", JSON.stringify(report));
-  const fresh = await open(versioned(2));
-  await fresh.barrier({ timeoutMs: 1_000 });
-  assert.deepEqual(fresh.disk.list, ["a"]);
-  assert.match(warnings.join(), /unverified/u);
+test("a report has the fields without which a replica of 0.8.0 would neither audit nor await outcomes", async (t) => {
+  const { client, barrier } = await (await start(t)).open(versioned(1));
+  await barrier();
+  const { entries } = await client.tenants("log.db").at("snapshots").range({ prefix: "replica/" });
+  const { audits, publishesOutcomes } = JSON.parse(entries[0].text);
+  assert.deepEqual({ audits, publishesOutcomes }, { audits: true, publishesOutcomes: true });
 });
 
 test("a new replica halts while only a stopped one has a result, and loads it after that one's upgrade", async (t) => {

@@ -104,7 +104,7 @@ function printStore({
   if (skipped.length > 0) print(`skipped entries: ${skipped.join(", ")}`);
   if (disputedAt !== null)
     print(`digests have differed at entry ${disputedAt}, so a snapshot needs two replicas that agree`);
-  // Replicas of 0.6.0 leave only `halt`.
+  // A replica that starts takes the place of a halted one, but `halt` stays until a replica gets past its entry.
   const failures = halted.length === 0 && halt !== null ? [halt] : halted;
   for (const { owner, message } of failures) printRow(`${owner}: ${message}`);
   if (replicas.length === 0) return print("no replica runs that may write");

@@ -47,9 +47,6 @@ export interface Reservation {
   cancel(): void;
 }
 
-/** "before-reserved" is for an entry on which the reserved ones wait. */
-export type AppendOrder = "last" | "before-reserved" | Reservation;
-
 interface Append extends NewEntry {
   readonly sequence: number;
   readonly endMs: number;
@@ -127,13 +124,13 @@ export class Appender implements KnownEnd {
     entry: Uint8Array,
     { timeoutMs = this.#log.connection.defaultTimeoutMs, signal }: CallOptions,
     conditions: Conditions = NO_CONDITIONS,
-    order: AppendOrder = "last",
+    reservation?: Reservation,
   ): Promise<number> {
     const { clock } = this.#log.connection;
     let stopLimit: () => void;
     const appended = new Promise<number>((resolve, reject) => {
       const endMs = clock.nowMs() + (timeoutMs || Infinity);
-      const sequence = this.#takeSequence(order);
+      const sequence = this.#takeSequence(reservation);
       const append: Append = { sequence, entry, conditions, endMs, hasSignal: signal !== undefined, resolve, reject };
       this.#waiting.add(append);
       stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => this.#giveUp(append, code, why));
@@ -142,15 +139,11 @@ export class Appender implements KnownEnd {
     return appended.finally(stopLimit!);
   }
 
-  #takeSequence(order: AppendOrder): number {
-    if (order === "last") return this.#nextSequence++;
+  #takeSequence(reservation: Reservation | undefined): number {
+    if (reservation === undefined) return this.#nextSequence++;
     this.#isSorted = false;
-    if (order === "before-reserved") {
-      const [firstReserved = this.#nextSequence++] = this.#reserved;
-      return firstReserved;
-    }
-    order.cancel();
-    return order.sequence;
+    reservation.cancel();
+    return reservation.sequence;
   }
 
   #giveUp(append: Append, code: "DEADLINE" | "ABORTED", why: string): void {

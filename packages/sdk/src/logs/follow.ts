@@ -20,7 +20,7 @@ const BUFFERED_BYTES_MAX = new Knob("logs.bufferedBytesMax", 4 << 20);
 /** The rough size of an entry besides its value, in memory or on disk. */
 export const ENTRY_OVERHEAD_BYTES = 100;
 const OUTAGE_PAUSE_MS = 100;
-/** Older nodes do not name their cluster. A watch then survives a restore, but may listen to a group that no longer has the log. */
+/** After this long without an event, the follower reads the keys, so that no watch can stall it (log rule 6). */
 const SILENCE_MS = 5_000;
 
 export async function* followLog(

@@ -16,7 +16,7 @@ import { TransactionAppends } from "./transaction-appends.ts";
 
 export interface Origin {
   readonly id: string;
-  /** The index of the last entry whose position lacks the id. It is 0 if release 0.6.0 has drawn the id. */
+  /** The index of the last entry whose position lacks the id. It is 0 for an id that 0.6.0 has stored. */
   readonly after: number;
 }
 

@@ -337,7 +337,6 @@ export class StoreFeeder<Command, Result> {
       audits: true,
       awaitsSnapshot: this.state.current === "awaiting-snapshot",
       silentEngine: this.#handover.silentEngine,
-      conflicts: this.witness?.conflicts ?? [],
       publishesOutcomes: this.witness !== null,
       engine: versions?.engine,
       format: versions?.format,

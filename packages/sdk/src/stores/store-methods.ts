@@ -70,8 +70,8 @@ export function logAndStoreMethods(connection: LogConnection): Pick<Quorate, "lo
 function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Quorate, "replicate" | "seed"> {
   const appendTo =
     (log: StoredLog): AppendEntry =>
-    (entry, options, order) =>
-      appenderOf(log).append(entry, options, { latch: options[LATCH] }, order);
+    (entry, options, reservation) =>
+      appenderOf(log).append(entry, options, { latch: options[LATCH] }, reservation);
   return {
     async replicate(name, store, options = {}) {
       argument.checkArguments("replicate", { name: LOG_NAME_RULE, ...REPLICATE_ARGUMENTS }, [name, store, options]);
@@ -88,7 +88,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
         );
       }
       const replica = new RunningReplica(log, appendTo(log), () => appenderOf(log), guarded, options);
-      // The replica may be about to draw the origin. Readers and replicas of 0.7.0 get it only for later entries.
+      // The replica may be about to draw the origin. Readers get it only for later entries.
       if (guarded.place.index === 0) appenderOf(log).holdUntil(replica.started);
       return {
         ...argument.withCheckedArguments<Omit<typeof replica, "ended" | "started">>(

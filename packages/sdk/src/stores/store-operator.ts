@@ -107,7 +107,9 @@ export class StoreOperator {
     const entry = await keys.persist((options) => keys.log.get(index, options));
     if (entry === null || isMarker(entry)) throw refusal(`the log of ${keys.title} has no command at entry ${index}`);
     await this.#requireKnown();
-    if ((await readOrigin(keys)) === null) throw refusal("replicas of 0.5.0 cannot skip a command. Upgrade them first");
+    // The stored data of 0.5.0 have no origin, and a position without one cannot name the skip.
+    if ((await readOrigin(keys)) === null)
+      throw refusal(`no replica of ${keys.title} has run since the upgrade from 0.5.0. Start one, and then skip again`);
     const position = positionOfPlace(entry);
     for (;;) {
       const manifest = await readManifest(keys);

@@ -9,7 +9,7 @@
 import { type Code, hasCode, QuorateError, reasonOf, warn } from "@quorate/base";
 import { limitWait, pause, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
-import type { Appender, AppendOrder } from "../logs/appender.ts";
+import type { Appender, Reservation } from "../logs/appender.ts";
 import { encodeLogValue, type Place } from "../logs/entries.ts";
 import { withOutcome } from "../logs/failures.ts";
 import type { LatchOptions } from "../logs/latch.ts";
@@ -23,7 +23,7 @@ import { waitMs } from "./shared/waits.ts";
 import { type FeederListener, StoreFeeder } from "./store-feeder.ts";
 import { CallGate } from "./versions/call-gate.ts";
 
-export type AppendEntry = (entry: Uint8Array, options: LatchOptions, order?: AppendOrder) => Promise<number>;
+export type AppendEntry = (entry: Uint8Array, options: LatchOptions, reservation?: Reservation) => Promise<number>;
 
 interface Wait {
   readonly index: number;
@@ -76,7 +76,6 @@ export class RunningReplica<Command, Result> {
     this.#gate =
       store.versions &&
       new CallGate(keys, store.versions, {
-        append: (entry, limits) => this.#appendAndWait(entry, limits, "before-reserved"),
         barrier: (limits) => this.barrier(limits),
         awaitsSnapshot: () => this.#feeder.state.current === "awaiting-snapshot",
       });
@@ -207,13 +206,13 @@ export class RunningReplica<Command, Result> {
     return this.#gate.pass(command, remaining, send).finally(reservation?.cancel);
   }
 
-  async #appendAndWait(entry: Uint8Array, options: CallOptions, order?: AppendOrder): Promise<number> {
+  async #appendAndWait(entry: Uint8Array, options: CallOptions, reservation?: Reservation): Promise<number> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
     const isDelayed = this.#mustAwaitStart;
     if (isDelayed) await this.#awaitStart(remaining());
     const before = this.#place;
-    const index = await this.#append(entry, isDelayed ? { ...options, ...remaining() } : options, order);
+    const index = await this.#append(entry, isDelayed ? { ...options, ...remaining() } : options, reservation);
     if (index <= before.index) throw withOutcome(this.#haltForChange(), "unknown");
     await this.#reach(index, remaining()).catch((error: QuorateError) => {
       throw withOutcome(error, error.code === "LOG_CHANGED" ? "unknown" : "applied");

@@ -85,7 +85,7 @@ export class Draft {
     if (this.mayHaveWritten || this.header.idempotencyKey !== undefined) requireWithinLimit(this.#records);
   }
 
-  /** Uses format 2 if it can, which replicas of 0.7.0 know. */
+  /** Uses format 3 only for a commit in parts, or one that needs temporary objects or flags. */
   toEntries(result: Pick<CommitCommand, "value">): Entries<CommitCommand> {
     const common = { ...this.header, ...result, expected: this.outcomes.digest() };
     // With its length, a record has less than three times the bytes of a step within an entry.

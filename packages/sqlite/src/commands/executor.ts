@@ -78,7 +78,7 @@ const COMMIT_RULES = {
 /** A command that has a date and a seed. */
 type DatedCommand = SqlCommand | LargeCall | CommitCommand;
 
-/** The store of 0.5.0 and VACUUM number the rows from 1. */
+/** In a file that 0.5.0 has stored, and after VACUUM, the rows are numbered from 1. */
 const PREPARE_POSITION = `CREATE TABLE IF NOT EXISTS quorate_position AS SELECT '' AS position;
   UPDATE quorate_position SET rowid = rowid - (SELECT min(rowid) FROM quorate_position)
     WHERE (SELECT min(rowid) FROM quorate_position) <> 0`;

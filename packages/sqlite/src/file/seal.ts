@@ -20,7 +20,7 @@ export interface Seal {
   /** A file with another position is another copy, such as a backup, about which the seal says nothing. */
   readonly position: string;
   readonly checksum: string;
-  /** See `Suspicions`. Older releases neither write nor read it. */
+  /** See `Suspicions`. */
   readonly note?: string;
 }
 

@@ -21,7 +21,7 @@ import { SlowCommands } from "../commands/slow-commands.ts";
 import { narrow, prepareOne, toArguments } from "../commands/statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "../types.ts";
 import { ownEngine, requireReadableSchema } from "../versions/engine.ts";
-import { FENCE, FORMAT_MAX, formatOf, hasOutcome } from "../versions/formats.ts";
+import { FORMAT_MAX, formatOf, hasOutcome } from "../versions/formats.ts";
 
 export const FILE_RULE: argument.ArgumentRule = (file) =>
   typeof file === "string" && file !== "" && file !== ":memory:" ? "" : "the path of a file";
@@ -93,7 +93,6 @@ export class FileKeeper {
     const versions: StoreVersions = {
       engine: ownEngine(),
       format: FORMAT_MAX,
-      fence: FENCE,
       formatOf,
       codes: { conflict: RESULT.busySnapshot, rejected: RESULT.error },
       hasOutcome,

@@ -199,13 +199,6 @@ export class WriteLock {
     const ended: string[] = Array.isArray(expired) ? [...(expired as string[])] : [];
     if (ended.some((id) => this.#own.has(id))) this.#queueAgain();
     if (isLockCommand(value)) this.#enqueue(queue, value, index);
-    else if (release !== undefined && queue.has(release)) {
-      // Replicas of 0.7.0 do not log an expiry. Their commit shows that they took the earlier claims for dead.
-      for (const id of queue.keys()) {
-        if (id === release) break;
-        if (!this.#own.has(id)) ended.push(id);
-      }
-    }
     if (release !== undefined) ended.push(release);
     for (const id of ended) queue.delete(id);
     return ended;

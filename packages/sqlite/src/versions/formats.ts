@@ -2,22 +2,11 @@
 import { isNewSqlRefusal } from "@quorate/base";
 import { isPart } from "../commands/parts.ts";
 import { isLockCommand } from "../commands/lock-command.ts";
-import type { SqlCommandResult, SqlListCommand } from "../types.ts";
+import type { SqlCommandResult } from "../types.ts";
 
 export const FORMAT_MAX = 3;
 
-/**
- * The store of 0.5.0 takes an exhausted AUTOINCREMENT for a full disk, so it rolls back and halts. Later releases
- * already refuse the first statement.
- */
-export const FENCE: SqlListCommand = [
-  ['SELECT sqlite_source_id() AS "This entry halts replicas of 0.5.0. Move them to quorate/sqlite."'],
-  ["CREATE TABLE quorate_fence (id INTEGER PRIMARY KEY AUTOINCREMENT)"],
-  ["INSERT INTO quorate_fence VALUES (9223372036854775807), (NULL)"],
-];
-
 export function formatOf(command: unknown): number | null {
-  if (Array.isArray(command)) return 0;
   const format = (command as { sqlite?: unknown } | null | undefined)?.sqlite;
   return typeof format === "number" ? format : null;
 }

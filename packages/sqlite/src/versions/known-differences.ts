@@ -1,5 +1,5 @@
 /**
- * Guards the entries without a published outcome, such as those of 0.7.0, against two differences between the engines of that time.
+ * Guards the entries without a published outcome against two known differences between engines. No stored entry of 0.7.0 has an outcome.
  *
  * A new release of SQLite needs no addition here.
  */

@@ -6,9 +6,7 @@ import { ORIGIN_KEY } from "../../logs/origin.ts";
 /** Each store has these, after its prefix. */
 export const KEY = {
   chunks: "chunk/",
-  digests: "digest/",
   dispute: "dispute",
-  fence: "fence",
   halt: "halt",
   manifest: "manifest",
   auditOrder: "order/audit",

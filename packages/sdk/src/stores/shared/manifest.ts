@@ -46,7 +46,7 @@ export interface Manifest {
 }
 
 export const NO_MANIFEST: Manifest = { version: 1, number: 0, writer: "", snapshots: [] };
-/** A manifest has this version once it has decisions, or its log a fence, which a replica of 0.5.0 would ignore. */
+/** A manifest has this version once it has decisions. A stored one may have it without any. */
 const WITH_DECISIONS = 2;
 
 export async function readManifest(keys: StoreKeys): Promise<Manifest> {
@@ -58,12 +58,6 @@ export async function readManifest(keys: StoreKeys): Promise<Manifest> {
 
 export function replaceManifest(keys: StoreKeys, old: Manifest, next: Manifest): Promise<boolean> {
   return keys.swap(KEY.manifest, old === NO_MANIFEST ? null : JSON.stringify(old), JSON.stringify(next));
-}
-
-/** Afterwards, a replica of 0.5.0 can neither load nor save a snapshot. */
-export async function closeToOldReplicas(keys: StoreKeys): Promise<void> {
-  for (let manifest; (manifest = await readManifest(keys)).version < WITH_DECISIONS;)
-    await replaceManifest(keys, manifest, { ...manifest, version: WITH_DECISIONS });
 }
 
 /** It takes the place of any later decisions, which no store may have reached. */

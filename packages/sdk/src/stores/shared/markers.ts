@@ -1,4 +1,4 @@
-/** The entries of a log that stores do not get. They share one tag, because replicas of 0.5.0 pass over only that. */
+/** The entries of a log that stores do not get. They share one tag, which is part of the stored format. */
 import { encodeLogValue, type StoredEntry, toLogEntry } from "../../logs/entries.ts";
 
 const TAG = "compare";

@@ -30,7 +30,7 @@ export function unregister({ ofLog, name }: StoreKeys): Promise<void> {
   return ofLog.remove(LOG_KEY.registrations + name);
 }
 
-/** By the name of each store. Replicas of 0.5.0 do not register, but leave a manifest. */
+/** By the name of each store. In the stored data of 0.5.0, a store has a manifest, but no registration. */
 export async function listStores({ ofLog }: StoreKeys): Promise<Map<string, Registration>> {
   const stores = await ofLog.list<Registration>(LOG_KEY.registrations);
   if (!stores.has("") && (await readManifest(ofLog)).writer !== "") stores.set("", { trims: true });

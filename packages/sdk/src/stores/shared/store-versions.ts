@@ -9,11 +9,12 @@ export interface StoreVersions {
   readonly engine: string;
   /** The highest format of commands that this store knows. */
   readonly format: number;
-  /** A command of format 0 that halts the replicas which know no other format, and changes nothing on the others. */
-  readonly fence: unknown;
-  /** Returns null for a value that is not a command. */
+  /** Returns null for a value that names no format. */
   formatOf(command: unknown): number | null;
-  /** `conflict`: a transaction has not given the results that its caller saw. `rejected`: the engine may not know the SQL. */
+  /**
+   * `rejected`: the engine may not know the SQL. `conflict`: a transaction has not given the results that its caller
+   * saw. Only a replica of 0.8.0, from another copy of the package, reads `conflict`.
+   */
   readonly codes: { readonly conflict: number; readonly rejected: number };
   /** False for a command that the engine does not run. */
   hasOutcome(command: unknown): boolean;

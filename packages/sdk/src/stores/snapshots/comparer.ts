@@ -13,7 +13,7 @@
  */
 import { nextBackoffMs } from "@quorate/base";
 import { pause } from "@quorate/client";
-import { type Place, positionOfPlace } from "../../logs/entries.ts";
+import type { Place } from "../../logs/entries.ts";
 import type { Capture, GuardedStore } from "../local/guarded-store.ts";
 import type { ReplicaState } from "../local/replica-state.ts";
 import type { Stops } from "../local/stops.ts";
@@ -111,17 +111,16 @@ export class Comparer {
    * @param isOld - as for `hear`.
    */
   compareAt(marker: Place, isOld: boolean): MarkerComparison {
-    const { keys, store, warn } = this.#parts;
+    const { store, warn } = this.#parts;
     const found: MarkerComparison["found"] = { latest: null };
-    const digest = store.digest().then(async (own) => {
-      // Replicas of 0.5.0 compare only through this key.
-      if (!(await keys.swap(KEY.digests + positionOfPlace(marker), null, own, DAY_MS)))
+    const comparison = { index: marker.index, id: MARKER_ID_PREFIX + marker.revision! };
+    const digest = store.digest();
+    const counting = isOld ? this.#countWithoutVoting(comparison, digest) : this.vote(comparison, digest, found);
+    const done = counting.then(({ isUpheld }) => {
+      // A replica that is outvoted has had its own warning.
+      if (!isUpheld && !this.#isOutvoted)
         warn(`differs from another one at entry ${marker.index}. Check that "apply" is deterministic.`);
-      return own;
     });
-    const done = isOld
-      ? digest
-      : this.vote({ index: marker.index, id: MARKER_ID_PREFIX + marker.revision! }, digest, found);
     this.#inBackground(done);
     return { index: marker.index, found, done };
   }
@@ -246,7 +245,7 @@ export class Comparer {
         silent: silent.map(([, { owner }]) => owner),
         isOutvoted: tally.isOutvoted,
       };
-      const isAwaited = ([other, { index, awaitsSnapshot = false, engine = "" }]: [string, ReplicaReport]): boolean =>
+      const isAwaited = ([other, { index, awaitsSnapshot, engine = "" }]: [string, ReplicaReport]): boolean =>
         !(awaitsSnapshot && index < comparison.index) &&
         !silentEngines.has(engine) &&
         !this.#silent.has(`${other} ${index}`);
@@ -257,6 +256,12 @@ export class Comparer {
       }
       await keys.pause(pauseMs);
     }
+  }
+
+  async #countWithoutVoting(comparison: Comparison, taking: Promise<string>): Promise<Tally> {
+    const { keys, store } = this.#parts;
+    const digest = fingerprintOf(await taking, store.digestVersion);
+    return countVotes((await keys.list<Vote>(votesOf(comparison))).values(), digest);
   }
 
   async #conclude({ index }: Comparison, { agreeing, differing, isUpheld, isOutvoted }: Tally): Promise<void> {

@@ -34,7 +34,7 @@ export class GrowthGauge {
       this.bytesMax = growthCodec.decode(await askAnyNode(GROWTH_TOPIC, { timeoutMs: RETRY_MS, signal }));
       lifetimeMs = Math.min(Math.max(LIFETIME_MS.min, this.bytesMax / BYTES_PER_LIFETIME_MS), LIFETIME_MS.max);
     } catch (error) {
-      // The node is down, or runs an earlier release.
+      // The node may be down. The last answer holds until the next attempt.
       if (!(error instanceof QuorateError)) throw error;
     } finally {
       this.#outdatedMs = clock.nowMs() + lifetimeMs;

@@ -103,7 +103,7 @@ export class Auditor {
     const { keys, store, stops } = this.#parts;
     const heard = this.#heard;
     const last = await keys.readText(KEY.auditOrder);
-    const others = [...(await this.#comparer.listVoters()).values()].filter(({ audits }) => audits);
+    const others = [...(await this.#comparer.listVoters()).values()];
     const isMixed = this.#hasAppliedForeign || others.some(({ engine }) => engine !== store.versions?.engine);
     const isDue = last === null || this.#isSuspect || (isMixed && stops.passed !== heard.index);
     if (!isDue || others.length === 0 || store.place.index === 0) return;

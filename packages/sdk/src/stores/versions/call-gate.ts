@@ -6,19 +6,14 @@
 import { type Code, QuorateError } from "@quorate/base";
 import { limitWait } from "@quorate/client";
 import type { CallOptions } from "@quorate/machine";
-import { encodeLogValue, toLogEntry } from "../../logs/entries.ts";
 import { withOutcome } from "../../logs/failures.ts";
-import { KEY } from "../shared/key-names.ts";
-import { closeToOldReplicas } from "../shared/manifest.ts";
-import { listReports, type ReplicaReport } from "../shared/roster.ts";
+import { listReports } from "../shared/roster.ts";
 import { StoreKeys } from "../shared/store-keys.ts";
-import { type StoreVersions, tagOfCall } from "../shared/store-versions.ts";
+import type { StoreVersions } from "../shared/store-versions.ts";
 import { waitMs } from "../shared/waits.ts";
 
 /** What the gate needs of its replica. */
 export interface GatedReplica {
-  /** Resolves with the index, once the store has passed the entry. */
-  append(entry: Uint8Array, options: CallOptions): Promise<number>;
   barrier(options: CallOptions): Promise<void>;
   awaitsSnapshot(): boolean;
 }
@@ -78,20 +73,14 @@ export class CallGate {
     const { log, name, signal } = this.#keys;
     const keys = new StoreKeys(log, name, signal, (request) => request(remaining()));
     const isFirst = !this.#isOpen(1);
-    const [reports, needsFence] = await Promise.all([listReports(keys), isFirst && this.#needsFence(keys)]);
-    const running = [...reports.values()].filter(({ state }) => state !== "halted");
-    const old = running.filter((report) => formatKnownTo(report, needsFence) < Math.min(format, this.#versions.format));
+    const running = [...(await listReports(keys)).values()].filter(({ state }) => state !== "halted");
+    const needed = Math.min(format, this.#versions.format);
+    const old = running.filter((report) => report.format !== undefined && report.format < needed);
     if (old.length > 0) {
       const message =
         `The call needs format ${format} of commands, which the replicas of ${keys.title} in ${old.map(({ owner }) => owner).join(", ")} do not know. ` +
         "Upgrade or stop them, and call again. One that was killed counts for 90 s.";
       throw new QuorateError("REFUSED", "not-applied", message, { cause: "old-replica" });
-    }
-    if (needsFence) {
-      const fence = encodeLogValue(this.#versions.fence, tagOfCall(log.connection.newId(), this.#versions));
-      const index = await this.#replica.append(fence, remaining());
-      await closeToOldReplicas(keys);
-      await keys.write(KEY.fence, { index });
     }
     // The backlog may have an entry for which this replica needs a snapshot.
     if (isFirst && running.some(({ engine }) => engine !== undefined && engine !== this.#versions.engine))
@@ -99,21 +88,4 @@ export class CallGate {
     this.#openUntilMs.set(format, log.connection.clock.nowMs() + waitMs("reportGap"));
     this.#openUntilMs.set(1, Infinity);
   }
-
-  async #needsFence(keys: StoreKeys): Promise<boolean> {
-    const { log, persist } = keys;
-    if ((await keys.readText(KEY.fence)) !== null) return false;
-    const { index } = await persist((options) => log.end(options));
-    if (index === 0) return false;
-    const { entries } = await persist((options) => log.read(null, 1, options));
-    const last = await persist((options) => log.get(index, options));
-    return [...entries, last].some(
-      (entry) => entry !== null && this.#versions.formatOf(toLogEntry(entry, null).value) === 0,
-    );
-  }
-}
-
-/** A report without a format is from 0.6.0, or from a copy of the example of 0.5.0, which has no digest. */
-function formatKnownTo({ format, digestVersion }: ReplicaReport, logHasLists: boolean): number {
-  return format ?? (logHasLists && digestVersion === null ? 0 : 1);
 }

@@ -24,8 +24,6 @@ import { Inquiry, Silence } from "./inquiry.ts";
 import type { OutcomeReader } from "./outcomes.ts";
 
 const FIRST_POLL_MS = 1;
-/** Dry runs make a replica slower than callers of 0.7.0, so a snapshot must bound its lag. */
-const UNVERIFIED_LAG_MAX = 500;
 
 /** `load`: a snapshot takes the place of the entry. Null: the store applies it as it stands. */
 type Verdict = ApplyPlan | "load" | null;
@@ -92,13 +90,11 @@ export class Handover {
       if (outcome !== null) return outcome;
       const { witnesses, others } = inquiry;
       if (polls > 0) {
-        if (others.some((report) => listsConflict(report, entry))) return store.versions!.codes.conflict;
         if (witnesses.every(hasPassed) || graceMs <= 0) return null;
         if (await inquiry.seemDead("witnesses")) {
           this.silentEngine = inquiry.engine;
           return null;
         }
-        if (inquiry.hasOnlyOldWitnesses && (await inquiry.findDoubt())?.kind !== "conflict") return null;
         // The witness may need a snapshot of this replica first.
         if (others.some(({ awaitsSnapshot, index }) => awaitsSnapshot && index < store.place.index))
           await this.#standStill();
@@ -114,9 +110,7 @@ export class Handover {
     const { keys, store } = this.#parts;
     const mayAsk = store.hasSnapshots && this.#reporter.refusal === null;
     const end = await keys.persist((options) => keys.log.end(options));
-    // Replicas of 0.7.0 never publish, so each of their calls would cost a snapshot.
-    const isLive = inquiry.hasOnlyOldWitnesses && end.index - inquiry.entry.index < UNVERIFIED_LAG_MAX;
-    const isWorthAsking = mayAsk && !isLive && (await this.#mayOtherHaveResult(inquiry));
+    const isWorthAsking = mayAsk && (await this.#mayOtherHaveResult(inquiry));
     if (isWorthAsking && (await this.#awaitSnapshot(inquiry, null))) return "load";
     const reported = Math.max(0, ...inquiry.witnesses.map(({ index }) => index));
     const hasWitness = !mayAsk && reported >= inquiry.entry.index;
@@ -233,9 +227,4 @@ export class Handover {
       cause: "other-engine",
     });
   }
-}
-
-/** This is the only outcome that a replica of 0.7.0 tells. */
-function listsConflict({ state, conflicts = [] }: ReplicaReport, { index }: StoredEntry): boolean {
-  return state !== "outvoted" && conflicts.includes(index);
 }

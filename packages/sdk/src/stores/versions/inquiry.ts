@@ -68,10 +68,6 @@ export class Inquiry {
     return this.#helpers.filter(({ hasSnapshots }) => hasSnapshots);
   }
 
-  get hasOnlyOldWitnesses(): boolean {
-    return this.witnesses.length > 0 && !this.witnesses.some(({ publishesOutcomes }) => publishesOutcomes);
-  }
-
   get #helpers(): ReplicaReport[] {
     return this.others.filter(({ state, engine, index }) => {
       if (engine === undefined || state === "halted" || state === "outvoted") return false;

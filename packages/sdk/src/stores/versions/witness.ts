@@ -19,14 +19,10 @@ import { waitMs } from "../shared/waits.ts";
 import type { Comparer, ComparerParts } from "../snapshots/comparer.ts";
 import { nameEntry, type OutcomePage } from "./outcomes.ts";
 
-/** A replica of 0.7.0 that lags by more conflicts needs a snapshot. */
-const REPORTED_CONFLICTS_MAX = 256;
 /** A token bucket. The minimum cost also bounds the stored hashes, to five a second. */
 const SAMPLES = { shareOfTime: 0.01, burstMs: 200, costMsMin: 2, callMsMax: 50 };
 
 export class Witness {
-  /** The indexes of the latest entries that ended in a conflict, for this replica's report. */
-  conflicts: readonly number[] = [];
   readonly #parts: ComparerParts;
   readonly #versions: StoreVersions;
   readonly #lineage: StoreLineage;
@@ -87,10 +83,6 @@ export class Witness {
   noteApplied(entry: StoredEntry): void {
     this.#chargeSample();
     const outcome = this.#versions.lastOutcome();
-    if (outcome === this.#versions.codes.conflict) {
-      this.conflicts = [...this.conflicts, entry.index].slice(-REPORTED_CONFLICTS_MAX);
-      if (this.#isMixed) this.#reporter.hurry();
-    }
     if (outcome === null || !this.#isWitnessOf(entry)) return;
     const key = outcomesOf(entry.index) + this.#parts.id;
     const earlier = key === this.#current.key ? this.#current.page : {};
