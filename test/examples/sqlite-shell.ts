@@ -3,7 +3,6 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { finished } from "../quorate/command.ts";
 
-export const STORE_URL: URL = new URL("../../examples/sqlite/store.mjs", import.meta.url);
 export const NEEDS_SQLITE = {
   skip:
     process.getBuiltinModule("node:sqlite")?.DatabaseSync.prototype.setAuthorizer === undefined && "needs Node 24.10",

@@ -208,6 +208,16 @@ test("stored lists that 0.5.0 ran differently are named, and calls follow them d
   );
 });
 
+test("a call with a plain list is refused, appends nothing, and names a form that works", NEEDS_SQLITE, async (t) => {
+  const { q, open } = await start(t);
+  const replica = await open("a.db");
+  const refusal = { code: "BAD_OPTION", outcome: "not-applied", message: /Pass sqlCommand\(\[\[sql, \[value1/u };
+  for (const list of [[["SELECT ?, ?", 1, 2]], []]) await assert.rejects(replica.call(list), refusal);
+  assert.equal((await q.log("db").end()).index, 0);
+  assert.deepEqual((await replica.call(sqlCommand([["SELECT ? AS a, ? AS b", [1, 2]]]))).rows, [{ a: 1, b: 2 }]);
+  await replica.close();
+});
+
 test("the lists of a replica of 0.8.0 are applied, and its fence changes nothing", NEEDS_SQLITE, async (t) => {
   const { q, warnings, storeOf, open } = await start(t);
   const store = storeOf("old.db");

@@ -31,7 +31,6 @@ export type {
   SqliteDatabase,
   SqliteStore,
   SqliteStoreOptions,
-  SqlListCommand,
   SqlMigration,
   SqlRow,
   SqlRows,

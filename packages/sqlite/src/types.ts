@@ -44,17 +44,14 @@ export interface SqlCommand extends SqlCommandOptions {
   readonly sql: string | readonly SqlStatement[];
 }
 
-/** One transaction without a date and a seed, under stricter rules. */
-export type SqlListCommand = readonly (readonly [sql: string, ...values: unknown[]])[];
-
 /** The result of a command: either `rows` or an `error`. After an error, nothing has changed. */
 export interface SqlCommandResult {
   /** The rows of the last statement. */
   readonly rows?: SqlRow[];
-  /** One for each statement of a `SqlCommand`; none for a script. */
+  /** One for each statement; none for a script. */
   readonly results?: SqlRunResult[];
   readonly error?: string;
-  /** SQLite's extended result code, if a `SqlCommand` has failed. */
+  /** SQLite's extended result code, if the command has failed. */
   readonly sqliteCode?: number;
 }
 
@@ -67,9 +64,9 @@ export interface SqliteStoreOptions {
 }
 
 /** A SQLite file, for `replicate` and `seed`. It may be opened again after `close`. */
-export interface SqliteStore extends ReplicatedStore<SqlCommand | SqlListCommand, SqlCommandResult> {
+export interface SqliteStore extends ReplicatedStore<SqlCommand, SqlCommandResult> {
   open(): string;
-  apply(entries: readonly LogEntry<SqlCommand | SqlListCommand>[]): SqlCommandResult[];
+  apply(entries: readonly LogEntry<SqlCommand>[]): SqlCommandResult[];
   close(): void;
   save(): Generator<Uint8Array, void, undefined>;
   load(stream: AsyncIterable<Uint8Array>): Promise<void>;
@@ -85,7 +82,7 @@ export interface SqliteStore extends ReplicatedStore<SqlCommand | SqlListCommand
 /** One replica of a SQLite database. Its methods throw `REFUSED` if SQLite rejects a statement. */
 export interface ReplicatedSqlite extends AsyncClosable {
   /** The replica that applies the log to the file, with `barrier`, `compare` and the signal `ended`. */
-  readonly replica: StoreReplica<SqlCommand | SqlListCommand, SqlCommandResult>;
+  readonly replica: StoreReplica<SqlCommand, SqlCommandResult>;
   /** Runs one statement on all replicas. */
   run<Row = SqlRow>(sql: string, values?: SqlValues, options?: SqlCallOptions): Promise<SqlRunResult<Row>>;
   /** Runs all statements or none, and returns a result for each. */

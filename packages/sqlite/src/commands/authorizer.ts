@@ -62,7 +62,7 @@ export class CallAuthorizer {
     );
   }
 
-  /** @param command - null for a list of statements. */
+  /** @param command - null for a plain list of a stored log, which has stricter rules. */
   begin(command: SqlCommand | null, allowsMigrationSql: boolean): void {
     this.#allowsMigrationSql = allowsMigrationSql;
     this.#command = command;

@@ -40,7 +40,7 @@ import {
   valueOf,
 } from "../driver.ts";
 import { CallFunctions } from "./functions.ts";
-import { limitValues, prepareListed } from "./list-command.ts";
+import { limitValues, type ListCommand, prepareListed } from "../old-logs/list-command.ts";
 import { isPart, type LargeCall, UPLOAD_RULE } from "./parts.ts";
 import { PurityCheck, requirePurity } from "./purity.ts";
 import { RowidWatch } from "./rowids.ts";
@@ -49,7 +49,7 @@ import { StagedParts } from "./staged-parts.ts";
 import { namesOf, narrow, prepareNext, prepareOne, readArrays, toArguments, toRunResult } from "./statements.ts";
 import { CREATE_CALLS, type StatementResult, StoredResults } from "./stored-results.ts";
 import { isLockCommand } from "./lock-command.ts";
-import type { SqlCommand, SqlCommandResult, SqlListCommand } from "../types.ts";
+import type { SqlCommand, SqlCommandResult } from "../types.ts";
 import { FORMAT_MAX } from "../versions/formats.ts";
 
 const COMMAND_FIELDS: argument.Signature = {
@@ -201,7 +201,7 @@ export class Executor {
     this.dropDraft();
     const command = version === 1 || version === 2 || version === 3 ? (value as DatedCommand) : null;
     try {
-      if (command === null) return this.#transact(null, position, () => this.#runList(value as SqlListCommand));
+      if (command === null) return this.#transact(null, position, () => this.#runList(value as ListCommand));
       if (!isPart(value)) return this.#applyDated(command, position);
       this.#writeOwn(position, () => this.#staged.add(value));
       return { rows: [], results: [] };
@@ -441,7 +441,8 @@ export class Executor {
     if (name !== undefined) throw new Refusal(`${String(name)} is not allowed to use a table of Quorate`, RESULT.auth);
   }
 
-  #runList(statements: SqlListCommand): SqlCommandResult {
+  /** Serves stored logs. Any other value without a format fails here too, with an error that is part of the replay. */
+  #runList(statements: ListCommand): SqlCommandResult {
     this.#authorizer.isInScript = false;
     const rows = statements.map(([sql, ...values]) =>
       this.#runStatement(

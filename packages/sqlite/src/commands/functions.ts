@@ -64,7 +64,7 @@ export class CallFunctions {
     for (const name of LOCAL_FUNCTIONS) define(name, -1, () => refuseLocal(name));
   }
 
-  /** @param command - null for a list of statements, which has neither a date nor a seed. */
+  /** @param command - null for a plain list of a stored log, which has neither a date nor a seed. */
   begin(command: SqlCommand | null): void {
     this.#command = command;
     this.#random = null;

@@ -28,7 +28,7 @@ import { checksumOf, readSeal, removeSeal, writeSeal } from "./seal.ts";
 import type { SlowCommands } from "../commands/slow-commands.ts";
 import type { SqlCommandResult } from "../types.ts";
 import { isFromOtherVersion, recordVersion } from "../versions/engine.ts";
-import { findChangedMeaning } from "../versions/formats.ts";
+import { findChangedMeaning } from "../old-logs/changed-meaning.ts";
 import { Suspicions } from "../versions/suspicions.ts";
 import { Verifier } from "../versions/verifier.ts";
 

@@ -21,7 +21,7 @@ import { SlowCommands } from "../commands/slow-commands.ts";
 import { narrow, prepareOne, toArguments } from "../commands/statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "../types.ts";
 import { ownEngine, requireReadableSchema } from "../versions/engine.ts";
-import { FORMAT_MAX, formatOf, hasOutcome } from "../versions/formats.ts";
+import { checkCall, FORMAT_MAX, formatOf, hasOutcome } from "../versions/formats.ts";
 
 export const FILE_RULE: argument.ArgumentRule = (file) =>
   typeof file === "string" && file !== "" && file !== ":memory:" ? "" : "the path of a file";
@@ -94,6 +94,7 @@ export class FileKeeper {
       engine: ownEngine(),
       format: FORMAT_MAX,
       formatOf,
+      checkCall,
       codes: { conflict: RESULT.busySnapshot, rejected: RESULT.error },
       hasOutcome,
       rehearse: (command, engine, hash = null) =>

@@ -45,7 +45,7 @@ export class Verifier {
     this.lastOutcome = null;
     if (!hasOutcome(command)) return this.#executor.apply(command, position);
     const result = plan === null ? this.#executor.apply(command, position) : this.#follow(plan, command, position);
-    // A plain list of statements fails without `sqliteCode`, so it gets the generic code.
+    // A plain list of a stored log fails without `sqliteCode`, so it gets the generic code.
     if (result.error !== undefined) this.lastOutcome = result.sqliteCode ?? RESULT.error;
     return result;
   }

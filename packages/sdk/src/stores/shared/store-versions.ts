@@ -11,6 +11,8 @@ export interface StoreVersions {
   readonly format: number;
   /** Returns null for a value that names no format. */
   formatOf(command: unknown): number | null;
+  /** Throws for a command that only stored logs may have. A store of 0.8.0, from another copy of the package, lacks this. */
+  checkCall?(command: unknown): void;
   /**
    * `rejected`: the engine may not know the SQL. `conflict`: a transaction has not given the results that its caller
    * saw. Only a replica of 0.8.0, from another copy of the package, reads `conflict`.

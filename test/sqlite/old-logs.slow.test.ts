@@ -1,13 +1,14 @@
+/** The store with the plain lists of statements that stored logs have. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { NEEDS_SQLITE, STORE_URL } from "./sqlite-shell.ts";
+import { sqliteStore } from "quorate/sqlite";
+import { NEEDS_SQLITE } from "./stores.ts";
 
-async function start(t) {
-  const { sqliteStore } = await import(STORE_URL.href);
+function start(t) {
   const root = fs.mkdtempSync(join(tmpdir(), "quorate-sqlite-"));
   t.after(() => fs.rmSync(root, { recursive: true }));
   /** Opens the store in a folder of that name. */
@@ -30,63 +31,59 @@ async function start(t) {
 const CREATE = [["CREATE TABLE t (id INTEGER PRIMARY KEY, data)"]];
 const insert = (id: number, bytes = 0) => ["INSERT INTO t VALUES (?, zeroblob(?))", id, bytes];
 
-test(
-  "a refused or failed command changes nothing, and leaves its batch and the position intact",
-  NEEDS_SQLITE,
-  async (t) => {
-    const open = await start(t);
-    const store = open("a");
-    store.batch("1@1", CREATE, [insert(0)]);
-    const cases: [error: RegExp, ...statement: unknown[]][] = [
-      [/not authorized/u, "/* hidden */ COMMIT"],
-      [/not authorized/u, "; END"],
-      [/not authorized/u, "RELEASE command"],
-      [/not authorized/u, "PRAGMA defer_foreign_keys = ON"],
-      [/not authorized/u, "SELECT * FROM pragma_database_list"],
-      [/not authorized/u, "ATTACH ':memory:' AS other"],
-      [/not authorized/u, "CREATE TEMP TABLE u (a)"],
-      [/not authorized/u, "CREATE TRIGGER temp.u AFTER INSERT ON t BEGIN SELECT 1; END"],
-      [/not allowed/u, "INSERT OR/**/ROLLBACK INTO t VALUES (0, 0)"],
-      [/not allowed/u, "CREATE TRIGGER u AFTER INSERT ON t BEGIN SELECT RAISE(rollback, 'no'); END"],
-      [/not allowed/u, "CREATE TABLE u (a REFERENCES t DEFERRABLE INITIALLY DEFERRED)"],
-      [/not allowed/u, "CREATE TABLE u (a REFERENCES quorate_position (position))"],
-      [/not allowed/u, "DROP TABLE [Quorate_Position]"],
-      [/not allowed/u, "CREATE TABLE u (a DEFAULT CURRENT_TIMESTAMP)"],
-      [/not allowed/u, "UPDATE t SET data = random()"],
-      [/may not be modified/u, "DELETE FROM sqlite_schema"],
-      [/within a transaction/u, "VACUUM"],
-      [/separately/u, "SELECT 1; COMMIT"],
-      [/UNIQUE/u, "INSERT OR FAIL INTO t VALUES (-2, 0), (0, 0)"],
-      [/mismatch/u, "INSERT INTO t VALUES ('text', 0)"],
-      [/too big/u, "SELECT zeroblob(2000000000)"],
-      [/too large/u, "INSERT INTO t VALUES (1 << 60, 0) RETURNING id"],
-      [/out of range/u, "SELECT ?", 1, 2],
-      [/cannot be bound/u, "SELECT ?, ?", 1, new Date(0)],
-      [/Unknown named/u, "SELECT :a", { b: 1 }],
-      [/finalized|no statement/u, "-- nothing"],
-      [/must be a string/u, 7],
-    ];
-    for (const [index, [error, ...statement]] of cases.entries()) {
-      const results = store.batch("2@2", [insert(2 * index + 1)], [insert(-1), statement], [insert(2 * index + 2)]);
-      assert.match(results[1].error ?? "", error, `${String(statement[0])}: ${results[1].error}`);
-    }
-    assert.throws(() => store.query("DELETE FROM t"), /readonly/u);
-    assert.throws(() => store.query("BEGIN"), /not authorized/u);
-    const [malformed, renamed] = store.batch("3@3", "text", [["ALTER TABLE t RENAME data TO changes;"]]);
-    assert.match(malformed.error, /not a function/u);
-    assert.deepEqual(renamed, { rows: [] });
-    store.close();
-    const restarted = open("a");
-    assert.equal(restarted.position, "3@3");
-    assert.deepEqual(restarted.ids(), [...Array(2 * cases.length + 1).keys()]);
-  },
-);
+test("a refused or failed command changes nothing, and leaves its batch and the position intact", NEEDS_SQLITE, (t) => {
+  const open = start(t);
+  const store = open("a");
+  store.batch("1@1", CREATE, [insert(0)]);
+  const cases: [error: RegExp, ...statement: unknown[]][] = [
+    [/not authorized/u, "/* hidden */ COMMIT"],
+    [/not authorized/u, "; END"],
+    [/not authorized/u, "RELEASE command"],
+    [/not authorized/u, "PRAGMA defer_foreign_keys = ON"],
+    [/not authorized/u, "SELECT * FROM pragma_database_list"],
+    [/not authorized/u, "ATTACH ':memory:' AS other"],
+    [/not authorized/u, "CREATE TEMP TABLE u (a)"],
+    [/not authorized/u, "CREATE TRIGGER temp.u AFTER INSERT ON t BEGIN SELECT 1; END"],
+    [/not allowed/u, "INSERT OR/**/ROLLBACK INTO t VALUES (0, 0)"],
+    [/not allowed/u, "CREATE TRIGGER u AFTER INSERT ON t BEGIN SELECT RAISE(rollback, 'no'); END"],
+    [/not allowed/u, "CREATE TABLE u (a REFERENCES t DEFERRABLE INITIALLY DEFERRED)"],
+    [/not allowed/u, "CREATE TABLE u (a REFERENCES quorate_position (position))"],
+    [/not allowed/u, "DROP TABLE [Quorate_Position]"],
+    [/not allowed/u, "CREATE TABLE u (a DEFAULT CURRENT_TIMESTAMP)"],
+    [/not allowed/u, "UPDATE t SET data = random()"],
+    [/may not be modified/u, "DELETE FROM sqlite_schema"],
+    [/within a transaction/u, "VACUUM"],
+    [/separately/u, "SELECT 1; COMMIT"],
+    [/UNIQUE/u, "INSERT OR FAIL INTO t VALUES (-2, 0), (0, 0)"],
+    [/mismatch/u, "INSERT INTO t VALUES ('text', 0)"],
+    [/too big/u, "SELECT zeroblob(2000000000)"],
+    [/too large/u, "INSERT INTO t VALUES (1 << 60, 0) RETURNING id"],
+    [/out of range/u, "SELECT ?", 1, 2],
+    [/cannot be bound/u, "SELECT ?, ?", 1, new Date(0)],
+    [/Unknown named/u, "SELECT :a", { b: 1 }],
+    [/finalized|no statement/u, "-- nothing"],
+    [/must be a string/u, 7],
+  ];
+  for (const [index, [error, ...statement]] of cases.entries()) {
+    const results = store.batch("2@2", [insert(2 * index + 1)], [insert(-1), statement], [insert(2 * index + 2)]);
+    assert.match(results[1].error ?? "", error, `${String(statement[0])}: ${results[1].error}`);
+  }
+  assert.throws(() => store.query("DELETE FROM t"), /readonly/u);
+  assert.throws(() => store.query("BEGIN"), /not authorized/u);
+  const [malformed, renamed] = store.batch("3@3", "text", [["ALTER TABLE t RENAME data TO changes;"]]);
+  assert.match(malformed.error, /not a function/u);
+  assert.deepEqual(renamed, { rows: [] });
+  store.close();
+  const restarted = open("a");
+  assert.equal(restarted.position, "3@3");
+  assert.deepEqual(restarted.ids(), [...Array(2 * cases.length + 1).keys()]);
+});
 
 test(
   "a snapshot has nothing that was applied after its first chunk, and fails if a load overtakes it",
   NEEDS_SQLITE,
   async (t) => {
-    const open = await start(t);
+    const open = start(t);
     const [source, target] = [open("a"), open("b")];
     source.batch("1@1", CREATE, [insert(1, 600_000)]);
     const chunks = [];
@@ -108,7 +105,7 @@ test(
 );
 
 test("a crash at any step of a load leaves the old database or the new one", NEEDS_SQLITE, async (t) => {
-  const open = await start(t);
+  const open = start(t);
   const [source, target] = [open("a"), open("b")];
   source.batch("2@2", CREATE, [insert(2, 300_000)]);
   target.batch("1@1", CREATE, [insert(1)]);

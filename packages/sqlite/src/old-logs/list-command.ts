@@ -1,9 +1,11 @@
 /**
- * The rules for a plain list of statements, each `[sql, ...values]`. Logs of 0.5.0 consist of such commands, and must replay
- * to the same results. So these checks of the text can never be relaxed, although nothing else relies on them.
+ * The rules for a plain list of statements. Logs of 0.5.0 consist of such commands, and those up to 0.8.0 may have some.
+ * They must replay to the same results, so these checks of the text can never be relaxed.
  */
 import type { Connection, Statement } from "../driver.ts";
-import { skipBlanks, VALUES_MAX } from "./statements.ts";
+import { skipBlanks, VALUES_MAX } from "../commands/statements.ts";
+
+export type ListCommand = readonly (readonly [sql: string, ...values: unknown[]])[];
 
 const WORDS =
   /\b(rollback|deferred|quorate_position|dbstat|sqlite_(dbpage|stmt)|current_(date|time|timestamp))\b|'now'/iu;
