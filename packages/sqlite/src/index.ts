@@ -22,7 +22,6 @@ export { drizzleMigrator } from "./adapters/drizzle-migrator.ts";
 export { kyselyDialect } from "./adapters/kysely.ts";
 export { sqliteStore } from "./file/store.ts";
 export type {
-  ReplicatedSqlite,
   SqlCallOptions,
   SqlCommand,
   SqlCommandOptions,

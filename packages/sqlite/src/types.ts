@@ -79,12 +79,14 @@ export interface SqliteStore extends ReplicatedStore<SqlCommand, SqlCommandResul
   query(sql: string, ...values: (SqlInput | Readonly<Record<string, SqlInput>>)[]): SqlRow[];
 }
 
-/** One replica of a SQLite database. Its methods throw `REFUSED` if SQLite rejects a statement. */
-export interface ReplicatedSqlite extends AsyncClosable {
+/** What `replicateSqlite` returns: one replica of a SQLite database. Its methods throw `REFUSED` if SQLite rejects a statement. */
+export interface SqliteDatabase extends AsyncClosable {
   /** The replica that applies the log to the file, with `barrier`, `compare` and the signal `ended`. */
   readonly replica: StoreReplica<SqlCommand, SqlCommandResult>;
   /** Runs one statement on all replicas. */
   run<Row = SqlRow>(sql: string, values?: SqlValues, options?: SqlCallOptions): Promise<SqlRunResult<Row>>;
+  /** Runs `work` as one strictly serializable transaction, and returns its result. After a conflict, `work` runs again. */
+  transaction<T>(work: (tx: SqlTransaction) => T | PromiseLike<T>, options?: SqlTransactionOptions): Promise<T>;
   /** Runs all statements or none, and returns a result for each. */
   transaction(statements: readonly SqlStatement[], options?: SqlCallOptions): Promise<SqlRunResult[]>;
   /** Runs a script as one transaction. */
@@ -93,6 +95,13 @@ export interface ReplicatedSqlite extends AsyncClosable {
   read<Row = SqlRow>(sql: string, values?: SqlValues, options?: CallOptions): Promise<SqlRows<Row>>;
   /** Reads the file as it is now, which may lack the latest calls of other replicas. */
   readLocal<Row = SqlRow>(sql: string, values?: SqlValues): SqlRows<Row>;
+  /** Runs the migrations that no process has run yet, in order, each as one transaction. Returns their names. */
+  migrate(migrations: readonly SqlMigration[], options?: CallOptions): Promise<string[]>;
+  /**
+   * Writes a compact copy of the database to `path`, which must not exist. The copy has every write that has
+   * returned. `options` limits only the wait for those writes.
+   */
+  backup(path: string, options?: CallOptions): Promise<void>;
   /** Stops following the log, and closes the file. */
   close(): Promise<void>;
 }
@@ -122,19 +131,4 @@ export interface SqlMigration {
   readonly name: string;
   /** A script, or the function of a transaction. */
   readonly up: string | ((tx: SqlTransaction) => unknown);
-}
-
-/** What `replicateSqlite` returns. */
-export interface SqliteDatabase extends ReplicatedSqlite {
-  /** Runs `work` as one strictly serializable transaction, and returns its result. After a conflict, `work` runs again. */
-  transaction<T>(work: (tx: SqlTransaction) => T | PromiseLike<T>, options?: SqlTransactionOptions): Promise<T>;
-  /** Runs all statements or none, and returns a result for each. */
-  transaction(statements: readonly SqlStatement[], options?: SqlCallOptions): Promise<SqlRunResult[]>;
-  /** Runs the migrations that no process has run yet, in order, each as one transaction. Returns their names. */
-  migrate(migrations: readonly SqlMigration[], options?: CallOptions): Promise<string[]>;
-  /**
-   * Writes a compact copy of the database to `path`, which must not exist. The copy has every write that has
-   * returned. `options` limits only the wait for those writes.
-   */
-  backup(path: string, options?: CallOptions): Promise<void>;
 }

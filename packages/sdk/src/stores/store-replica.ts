@@ -136,7 +136,7 @@ export class RunningReplica<Command, Result> {
       throw this.#haltForChange();
   }
 
-  async compare(options: CallOptions = {}): Promise<StoreComparison & void> {
+  async compare(options: CallOptions = {}): Promise<StoreComparison> {
     if (!this.#hasDigest) throw new QuorateError("BAD_OPTION", "not-applied", 'compare: the store has no "digest".');
     const remaining = this.#limitTime(options);
     if (this.#isChecking) await this.#awaitStart(remaining());
@@ -156,7 +156,7 @@ export class RunningReplica<Command, Result> {
       // At the deadline, the replicas that have not voted count as silent.
       if (found.latest === null || !hasCode(cause, "DEADLINE")) throw withOutcome(cause, "applied");
     }
-    return found.latest as StoreComparison & void;
+    return found.latest!;
   }
 
   close(): Promise<void> {

@@ -3,7 +3,7 @@ import { argument, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { SQL_RULE } from "../commands/command.ts";
 import { type Coordinator, coordinatorOf } from "../transactions/coordinator.ts";
-import type { ReplicatedSqlite, SqlMigration, SqlTransaction } from "../types.ts";
+import type { SqliteDatabase, SqlMigration, SqlTransaction } from "../types.ts";
 import { countRows, runMigration } from "./migration-connection.ts";
 
 const CREATE = "CREATE TABLE IF NOT EXISTS quorate_migrations (name TEXT PRIMARY KEY, applied_at TEXT)";
@@ -17,7 +17,7 @@ export const MIGRATIONS_RULE: argument.ArgumentRule = (list) => {
 };
 
 export async function migrate(
-  db: ReplicatedSqlite,
+  db: SqliteDatabase,
   migrations: readonly SqlMigration[],
   options: CallOptions = {},
 ): Promise<string[]> {

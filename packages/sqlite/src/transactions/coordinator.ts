@@ -7,7 +7,7 @@ import { makeCommand } from "../commands/command.ts";
 import { splitCall } from "../commands/parts.ts";
 import { requireResults } from "../errors.ts";
 import type { DatabaseFile } from "../file/file.ts";
-import type { ReplicatedSqlite, SqlCallOptions, SqlCommand, SqlCommandResult, SqlRunResult } from "../types.ts";
+import type { SqlCallOptions, SqlCommand, SqlCommandResult, SqliteDatabase, SqlRunResult } from "../types.ts";
 import { enclosingRuns, type FunctionRun } from "./function-run.ts";
 import { runSeries, type SeriesOptions } from "./series.ts";
 import { runTransaction, type Transact, type TransactionPlan, type Work } from "./transaction.ts";
@@ -27,7 +27,7 @@ interface CoordinatorParts {
 const byReplica = /* @__PURE__ */ sharedInRelease("sqlite.coordinators", new WeakMap<object, Coordinator>());
 
 /** For the adapters, which need more than the public methods. */
-export function coordinatorOf(db: ReplicatedSqlite, caller: string): Coordinator {
+export function coordinatorOf(db: SqliteDatabase, caller: string): Coordinator {
   const coordinator = byReplica.get(db?.replica);
   if (coordinator !== undefined) return coordinator;
   throw new QuorateError(

@@ -124,7 +124,7 @@ class Logs implements Workload {
     const options = { timeoutMs: random.pick([20, 3_000, 3_000]) };
     const last = this.#stores.hasDigests ? "compare" : "barrier";
     const kind = random.pick(["call", "call", "call", "call", "barrier", "barrier", last] as const);
-    const use = (): Promise<void> =>
+    const use = (): Promise<unknown> =>
       kind === "compare" ? open.replica.compare(options) : this.#stores[kind](open, options);
     open.client.process.enter(() => this.#run.spawn(succeeds(use)));
   }

@@ -1,4 +1,4 @@
-import type { AsyncClosable, Uninferred } from "@quorate/base";
+import type { AsyncClosable } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import type { LogEntry } from "../../logs/types.ts";
 
@@ -34,9 +34,8 @@ export interface ReplicatedStore<Command = unknown, Result = unknown> {
    * it to `seed`.
    */
   hasUnreplicatedData?(): boolean | Promise<boolean>;
-  /** Saves a position without changing the data. Only `seed` calls it, with one string. */
-  // oxlint-disable-next-line typescript/no-explicit-any -- A store that is never seeded may have a helper of this name.
-  setPosition?(position: any, ...unused: any[]): unknown;
+  /** Saves a position without changing the data. Only `seed` calls it. */
+  setPosition?(position: string): unknown;
   /** Lets all methods work on a temporary copy until `close`. A `seed` with `replace` then leaves the store unchanged. */
   useScratchCopy?(): unknown;
   /** Limits the entries of one `apply`. Other work of the process can run between two batches. */
@@ -100,11 +99,7 @@ export interface StoreReplica<Command = unknown, Result = unknown> extends Async
   /** Waits until the store has all commands that were appended before. A read after it is linearizable. */
   barrier(options?: CallOptions): Promise<void>;
   /** Lets all replicas take their `digest` at the same entry, and returns which of them agree with this one. */
-  // With `void`, programs may still use the result as a `Promise<void>`.
-  // A mock may return nothing, because the compiler erases the type parameters of overloads when it checks one.
-  compare<Erased = unknown>(options?: CallOptions): Promise<StoreComparison & void & Uninferred<Erased>>;
-  /** @hidden */
-  compare<Erased = unknown>(options?: CallOptions): Promise<StoreComparison & void & Uninferred<Erased>>;
+  compare(options?: CallOptions): Promise<StoreComparison>;
   /** Waits for the running method of the store, and closes the store. */
   close(): Promise<void>;
 }
