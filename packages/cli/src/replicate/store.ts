@@ -1,11 +1,11 @@
 import { inspect } from "node:util";
 import type { Command } from "commander";
 
+import { showBytes } from "@quorate/base";
 import { type Standstill, StoreOperator, type StoreStatus } from "@quorate/sdk";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../shared/options.ts";
 import { print, printJson, printRow, printTable } from "../shared/output.ts";
 import { asJson } from "../shared/room-json.ts";
-import { showBytes } from "../shared/units.ts";
 
 interface StoreOptions extends CommonOptions {
   readonly name?: string;
