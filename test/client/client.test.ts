@@ -599,31 +599,23 @@ test("a call whose only copy comes after the end of its session is applied once,
   assert.notEqual((await client.session()).id, first.id);
 });
 
-// Older replicas with access control answer `not-applied`.
-for (const outcome of ["unknown", "not-applied"] as const) {
-  test(`a call stays unknown if a copy of it was lost before its session ended, and the replica says ${outcome}`, async () => {
-    const { clock, cluster, client } = world(1);
-    await Promise.all([client.session(), clock.settle()]);
-    cluster.losesReplies = true;
-    const lost = outcomeOf(client.call("kv", words("a")));
-    await clock.settle();
-    assert.deepEqual(cluster.applied, ["a"]);
-    cluster.losesReplies = false;
-    cluster.liveSessions.clear();
-    cluster.intercept = (frame, connection) => {
-      if (frame.kind !== "call" || frame.session === 0) return false;
-      cluster.refuse(connection, frame.id, { code: "SESSION_ENDED", outcome, settled: true });
-      return true;
-    };
-    cluster.cut(1);
-    await clock.pass(1000);
-    assert.equal(lost.error?.code, "SESSION_ENDED");
-    assert.equal(lost.error.outcome, "unknown");
-    assert.deepEqual(cluster.applied, ["a"]);
-    assert.ok(lost.error.request !== null);
-    assert.deepEqual(await client.settle(lost.error.request), { outcome: "forgotten" });
-  });
-}
+test("a call stays unknown if a copy of it was lost before its session ended", async () => {
+  const { clock, cluster, client } = world(1);
+  await Promise.all([client.session(), clock.settle()]);
+  cluster.losesReplies = true;
+  const lost = outcomeOf(client.call("kv", words("a")));
+  await clock.settle();
+  assert.deepEqual(cluster.applied, ["a"]);
+  cluster.losesReplies = false;
+  cluster.liveSessions.clear();
+  cluster.cut(1);
+  await clock.pass(1000);
+  assert.equal(lost.error?.code, "SESSION_ENDED");
+  assert.equal(lost.error.outcome, "unknown");
+  assert.deepEqual(cluster.applied, ["a"]);
+  assert.ok(lost.error.request !== null);
+  assert.deepEqual(await client.settle(lost.error.request), { outcome: "forgotten" });
+});
 
 for (const connection of ["works", "is broken", "is dead, and nobody says so"]) {
   test(`the first call after a pause longer than the session succeeds: the connection ${connection}`, async () => {

@@ -62,17 +62,7 @@ test("if a node has no map of the groups, the client asks another one", async ()
   assert.ok(new Set(asked).size > 1);
 });
 
-test("a node of an older release, which reports no leaders, gets no node request", async () => {
-  const w = world();
-  const ask = w.client.askNode("fake://1", "load", new Uint8Array(0));
-  assert.deepEqual(await failureOf(w, ask, 1000), ["BAD_COMMAND", "not-applied"]);
-  assert.deepEqual(
-    w.cluster.frames.map(({ frame }) => frame.kind),
-    ["ping"],
-  );
-});
-
-test("a node that falls silent after its hello is not taken for an older release, and another one is asked", async () => {
+test("a node that falls silent after its hello gets no node request, and another one is asked", async () => {
   const { nodes, clock, client } = scriptedClient();
   const result = track(client.askNode(null, "load", NO_BYTES));
   await clock.settle();
@@ -158,17 +148,16 @@ test("a request that was never sent is not applied, and its endpoint is dialled 
   assert.deepEqual([result.state, nodes.dialled], ["NO_REPLICA not-applied", [1]]);
 });
 
-test("only a node request waits for the report that shows a new release, for hedgeMs at most", async () => {
+test("a request for the map waits until the node has introduced itself", async () => {
   const { clock, client, nodes } = scriptedClient();
-  const result = track(client.askNode(AT, "load", NO_BYTES));
-  track(client.snapshotPart(AT, PLACE));
-  await clock.pass(1000);
+  track(client.groups.callersOf("rooms"));
+  await clock.settle();
   const node = nodes.at(1).open();
-  node.answersPings = true;
-  await clock.pass(249);
-  assert.deepEqual([result.state, node.sent("snapshot").length], ["pending", 1]);
-  await clock.pass(1);
-  assert.equal(result.state, "BAD_COMMAND not-applied");
+  await clock.settle();
+  assert.deepEqual(node.sent("node-request"), []);
+  node.report({ 1: 1 });
+  await clock.settle();
+  assert.equal(node.last("node-request").topic, "map");
 });
 
 test("after a request to any node has failed, the next one goes to another; a named node's failure changes nothing", async () => {

@@ -41,7 +41,7 @@ export class FakeCluster {
    * sees the frame.
    */
   intercept: ((frame: ClientFrame, connection: FakeConnection) => boolean) | null = null;
-  /** The leaders that each node reports on a new connection; null if its release reports none. */
+  /** The leaders that each node reports on a new connection; null for no report. */
   leaders: readonly GroupLeader[] | null = null;
   /** If true, calls are applied, but their replies are lost. */
   losesReplies = false;

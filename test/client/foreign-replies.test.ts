@@ -6,7 +6,7 @@ import { createProvingDial } from "../../packages/sdk/src/proving-dial.ts";
 import { TestClock } from "../test-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
-/** The first command of this kind gets the result of another request, as an older node of a replaced cluster may send. */
+/** The first command of this kind gets the result of another request, as a node of a replaced cluster may send. */
 function start(kind: SessionCommand["kind"]) {
   const clock = new TestClock();
   const cluster = new FakeCluster(clock, 1);

@@ -253,7 +253,7 @@ test("an unknown outcome can be settled in every group", async () => {
   }
 });
 
-test("a client with an outdated map gets a new one, and its call is applied once", async () => {
+test("a client with an outdated map looks up the owner, and its call is applied once", async () => {
   const world = startCluster();
   const map = world.map!;
   // According to this map, other groups have the keys.

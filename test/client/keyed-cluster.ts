@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { QuorateError } from "@quorate/base";
-import { groupMapAnswer } from "@quorate/client";
+import { GROUP_MAP_TOPIC, groupMapAnswer, LOCATE_TOPIC, locateCodecs } from "@quorate/client";
 import { kvMachine } from "@quorate/kv";
 import { initialMembers, type Replica } from "@quorate/log";
 import { compose, fromReducer, keyed, type MachineDefinition, rangesMachine, type Shape } from "@quorate/machine";
 import type { ClientPortOptions } from "@quorate/net";
-import { initialGroupMap, initialPositions, type GroupMap, groupOf } from "@quorate/ranges";
+import { initialGroupMap, initialPositions, type GroupMap, groupOf, hasKey, hintsOfMap } from "@quorate/ranges";
 import type { ClusterOptions } from "../log/memory-cluster.ts";
 import { ServedCluster } from "./served-cluster.ts";
 
@@ -90,10 +89,11 @@ export class KeyedCluster extends ServedCluster {
     const node = this.cluster.node(id);
     return {
       replica: (group) => (group === 1 ? node.replica : this.replica(id, group)),
-      answerNodeRequest: (topic, _content, done) => {
-        // These nodes stand for a release without lookups.
-        if (topic !== "map") return done(new QuorateError("BAD_COMMAND", "not-applied", topic), undefined as never);
-        done(null, groupMapAnswer.encode(this.map));
+      answerNodeRequest: (topic, content, done) => {
+        if (topic === GROUP_MAP_TOPIC) return done(null, groupMapAnswer.encode(this.map));
+        assert.equal(topic, LOCATE_TOPIC);
+        const { machine, key } = locateCodecs.request.decode(content);
+        done(null, locateCodecs.answer.encode(hintsOfMap(this.map!, machine).find((hint) => hasKey(hint, key))!));
       },
     };
   }

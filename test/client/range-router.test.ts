@@ -101,7 +101,7 @@ test("some answers end a lookup at once", async () => {
   const bug = Object.assign(new TypeError("bug"), { code: "BAD_COMMAND" });
   for (const [result, code] of [
     [errorOf("DENIED"), "DENIED"],
-    [errorOf("BAD_COMMAND"), "NOT_ACTIVE"],
+    [errorOf("NOT_ACTIVE"), "NOT_ACTIVE"],
     [errorOf("UNKNOWN_MACHINE"), "UNKNOWN_MACHINE"],
     [hint(2, 1, "x", "y"), "BAD_COMMAND"],
     [bug, "BAD_COMMAND"],
@@ -156,16 +156,6 @@ test("a refused request for which no owner is found fails with the error of the 
     const result = track(router.relocate(KEYS, "a", hint(2, 5), refusal, 0, () => ({})));
     await (lookupError === null ? clock.settle() : answer(lookupError));
     assert.equal(result.error?.code, code);
-  }
-});
-
-test("a node that refuses lookups of rooms is asked for a newer map instead", async () => {
-  for (const code of ["BAD_COMMAND", "DENIED"]) {
-    const { router, awaited, answer } = setUp([initialGroupMap(1, 1, []), initialGroupMap(2, 2, [])]);
-    const range = router.find("rooms", "ffff/a");
-    const result = track(router.relocate("rooms", "ffff/a", range, errorOf("WRONG_GROUP"), 0, () => ({})));
-    await answer(errorOf(code));
-    assert.deepEqual([range.group, result.value.group, awaited], [2, 3, [1]]);
   }
 });
 

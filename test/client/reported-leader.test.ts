@@ -14,7 +14,7 @@ function setUp(reports: Record<number, number>, options = {}) {
   return { ...world, chosen, refuse };
 }
 
-test("a node of an older release gets no request for a keyed group, and another is dialled after hedgeMs", () => {
+test("a node that has not reported the leaders gets no request for a keyed group, and another is dialled after hedgeMs", () => {
   const { nodes, calls, link, open, chosen } = setUp({});
   open(1);
   assert.deepEqual([chosen(hedgeMs - 1), nodes.dialled], [null, [1]]);

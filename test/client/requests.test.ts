@@ -28,17 +28,17 @@ test("an error that the log has decided ends the call with the log's outcome, an
 });
 
 test("the log's error counts for all copies of a call, but an ended session leaves their outcome unknown", async () => {
-  for (const [code, state] of [
-    ["REFUSED", "REFUSED not-applied"],
-    ["SESSION_ENDED", "SESSION_ENDED unknown"],
+  for (const [code, outcome] of [
+    ["REFUSED", "not-applied"],
+    ["SESSION_ENDED", "unknown"],
   ]) {
     const { clock, node, call } = await clientWithSession();
     const result = call();
     node.refuse(node.last("call"), "NO_LEADER", { outcome: "unknown" });
     await clock.pass(retryMsMin);
-    node.refuse(node.last("call"), code, BY_LOG);
+    node.refuse(node.last("call"), code, { ...BY_LOG, outcome });
     await clock.settle();
-    assert.deepEqual([result.state, node.sent("settle")], [state, []]);
+    assert.deepEqual([result.state, node.sent("settle")], [`${code} ${outcome}`, []]);
   }
 });
 

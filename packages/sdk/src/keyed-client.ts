@@ -27,7 +27,7 @@ import {
 import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { withLargeAnswers } from "./large-rooms.ts";
 import { type MachineClient, machineClient, prepare, type RequestArguments } from "./machine-client.ts";
-import { isUnknownQuery, type Listing, listRooms, needsNewerNodes } from "./room-pages.ts";
+import { type Listing, listRooms } from "./room-pages.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 import { misuse } from "./transactions/arguments.ts";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
@@ -236,11 +236,7 @@ function viewRoom<State, Command, Result, Query, Answer>(
   const { name, codecs } = withAllQueries(definition);
   const peek = async (query: Query, options: ReadOptions): Promise<{ value: Answer; checks: ReadCheck[] }> => {
     const encoded = prepare(name, "query", () => codecs.query.encode({ kind: "peek", key, query }));
-    const { bytes, revision } = await reader()
-      .read(name, encoded, options)
-      .catch((error: unknown) => {
-        throw isUnknownQuery(error) ? needsNewerNodes("transact", error) : error;
-      });
+    const { bytes, revision } = await reader().read(name, encoded, options);
     const reply = codecs.answer.decode(bytes);
     if (reply.kind !== "peek") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
     return { value: reply.answer, checks: [{ span: spanOfRoom(key), keys: reply.isStored ? 1 : 0, revision }] };

@@ -3,7 +3,6 @@ import { type Client, retryWithin } from "@quorate/client";
 import { NAMES_TOPIC, namesCodecs, type NamesPage, type NamesRequest } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, defaultTimeoutOf } from "@quorate/machine";
 import { POSITIONS } from "@quorate/ranges";
-import { needsNewerNodes } from "./room-pages.ts";
 
 const ARGUMENTS = { options: argument.options(CALL_OPTIONS) };
 
@@ -55,7 +54,6 @@ async function readPage(
     return namesCodecs.answer.decode(await retryWithin(clock, limits, ask, ({ code }) => !FINAL.has(code)));
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    if (error.code === "BAD_COMMAND") throw needsNewerNodes("Listing keyspaces or tenants", error);
     throw new QuorateError(error.code, "not-applied", error.message, error.detail, null, error);
   }
 }

@@ -46,10 +46,7 @@ async function readPieces(
   let whole: Reply | undefined;
   for (let next = [0, 0]; ;) {
     const reply = await caller.read(machine, encodeWithMaps({ ...query, piece: next }), remaining());
-    const piece = decodeWithMaps(reply.bytes) as AnswerPiece;
-    // A node of an older release sends the whole answer, if it fits by now.
-    if (piece.kind !== "piece") return reply;
-    const { offset, bytes, total, checksum } = piece;
+    const { offset, bytes, total, checksum } = decodeWithMaps(reply.bytes) as AnswerPiece;
     if (offset === 0) whole = { ...reply, bytes: new Uint8Array(total) };
     whole!.bytes.set(bytes, offset);
     if (offset + bytes.length === total) return whole!;

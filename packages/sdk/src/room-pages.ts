@@ -73,35 +73,8 @@ async function* listGroup(
   }
 }
 
-async function readPage(listing: Listing, group: number, query: KeyedPageQuery<unknown>): Promise<Page> {
-  try {
-    return (await listing.read(group, query)) as Page;
-  } catch (cause) {
-    if (!isUnknownQuery(cause)) throw cause;
-    // A cluster with such a node has no moves either.
-    if (query.content !== "keys") throw needsNewerNodes("entries", cause);
-  }
-  const { after, limit, prefix } = query;
-  const { keys, more } = (await listing.read(group, { kind: "list", after, limit })) as Extract<
-    AnyShape["answer"],
-    { kind: "list" }
-  >;
-  return {
-    kind: "page",
-    keys: keys.filter((key) => key.startsWith(prefix)),
-    values: [],
-    next: more ? keys.at(-1)! : null,
-  };
-}
-
-/** Whether a node of an older release has refused a query. */
-export function isUnknownQuery(error: unknown): boolean {
-  return error instanceof QuorateError && error.reason === "older-node";
-}
-
-export function needsNewerNodes(method: string, cause: unknown): QuorateError {
-  const message = `${method} needs a newer release on all nodes. To see which lack it, run: quorate upgrade status`;
-  return new QuorateError("NOT_ACTIVE", "not-applied", message, {}, null, cause);
+function readPage(listing: Listing, group: number, query: KeyedPageQuery<unknown>): Promise<Page> {
+  return listing.read(group, query) as Promise<Page>;
 }
 
 async function* merge(sources: readonly AsyncGenerator<Entry, void>[]): AsyncGenerator<Entry, void> {

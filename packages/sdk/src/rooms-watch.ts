@@ -24,7 +24,7 @@ import {
   type Span,
   spanOfPositions,
 } from "@quorate/ranges";
-import { needsNewerNodes } from "./room-pages.ts";
+import { notActiveError } from "./not-active.ts";
 
 /** Options of `watchAll`. There is no time limit unless `timeoutMs` sets one. */
 export interface WatchAllOptions extends CallOptions {
@@ -153,7 +153,7 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
       await this.#openStreams(remaining);
       return null;
     }
-    if (error instanceof QuorateError && error.code === "BAD_COMMAND") throw needsNewerNodes("watchAll", error);
+    if (error instanceof QuorateError && error.code === "BAD_COMMAND") throw notActiveError("watchAll", error);
     if (!(error instanceof QuorateError) || error.code !== "WRONG_GROUP") throw error;
     this.#streams.close(group);
     const refusals = (this.#refusals.get(group) ?? 0) + 1;

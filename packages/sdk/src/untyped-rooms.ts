@@ -16,7 +16,8 @@ import {
 import { ALL_KEYS, positionOf } from "@quorate/ranges";
 import { type KeyedClient, keyedClient } from "./keyed-client.ts";
 import { sendEdit, withLargeAnswers } from "./large-rooms.ts";
-import { listRooms, needsNewerNodes } from "./room-pages.ts";
+import { notActiveError } from "./not-active.ts";
+import { listRooms } from "./room-pages.ts";
 
 type AnyShape = FullKeyedShape<unknown, unknown, unknown, unknown, unknown>;
 
@@ -65,7 +66,7 @@ export class UntypedRooms {
   async edit(edit: RoomEdit, options: CallOptions): Promise<RoomEditResult> {
     const caller = this.#client.groups.callerOf(this.#machine, edit.replaceRoom);
     return sendEdit(edit, async (command) => {
-      const { bytes } = await caller.call(this.#machine, encodeCbor(["", command]), options).catch(explain);
+      const { bytes } = await caller.call(this.#machine, encodeCbor(["", command]), options).catch(explainEdit);
       return decodeCbor(bytes) as RoomUploadResult;
     });
   }
@@ -85,14 +86,11 @@ export class UntypedRooms {
 
   async #read(caller: Caller, query: AnyShape["query"], options: CallOptions): Promise<AnyShape["answer"]> {
     const reader = withLargeAnswers(caller, () => routerOf(this.#client));
-    return decodeWithMaps(
-      (await reader.read(this.#machine, encodeCbor(query), options).catch(explain)).bytes,
-    ) as AnyShape["answer"];
+    return decodeWithMaps((await reader.read(this.#machine, encodeCbor(query), options)).bytes) as AnyShape["answer"];
   }
 }
 
-function explain(error: unknown): never {
-  const isUnknown =
-    error instanceof QuorateError && (error.reason === "older-node" || error.reason === "not-understood");
-  throw isUnknown ? needsNewerNodes("This command", error) : error;
+function explainEdit(error: unknown): never {
+  const isInactive = error instanceof QuorateError && error.reason === "not-understood";
+  throw isInactive ? notActiveError("Editing a room", error) : error;
 }

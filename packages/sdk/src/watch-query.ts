@@ -1,4 +1,4 @@
-import { argument, encodeCbor, isUnknownRequest, QuorateError, sameBytes, type Uninferred } from "@quorate/base";
+import { argument, encodeCbor, sameBytes, type Uninferred } from "@quorate/base";
 import {
   CALL_OPTIONS,
   type Caller,
@@ -7,7 +7,6 @@ import {
   type Replying,
   type ReplyTo,
 } from "@quorate/machine";
-import { needsNewerNodes } from "./room-pages.ts";
 
 /** The method behind `watchQuery`. It is in no public interface, because users implement those in their mocks. */
 export const WATCH_QUERY: unique symbol = Symbol.for("quorate.watchQuery");
@@ -38,8 +37,7 @@ const ARGUMENTS: argument.Signature = {
  * It continues after lost connections, elections and moves, and ends when you leave the loop. There is no time limit
  * unless `options.timeoutMs` sets one.
  *
- * @throws QuorateError `BAD_COMMAND` if the query throws, `TOO_LARGE` for an answer above 4 MiB, and `NOT_ACTIVE` if the
- * node needs an upgrade.
+ * @throws QuorateError `BAD_COMMAND` if the query throws, and `TOO_LARGE` for an answer above 4 MiB.
  * @example
  * ```ts
  * import { connect, fromReducer, watchQuery } from "quorate";
@@ -72,15 +70,10 @@ export async function* watchAnswers(
 ): AsyncGenerator<Uint8Array, void> {
   const encoded = encodeCbor(request);
   let last: Uint8Array | null = null;
-  try {
-    for await (const { bytes } of caller.watch(machine, () => encoded, { ...options, newestOnly: true })) {
-      if (last !== null && sameBytes(last, bytes)) continue;
-      last = bytes;
-      // A copy, because the reader may change the byte arrays of its answer.
-      yield new Uint8Array(bytes);
-    }
-  } catch (error) {
-    const isFromOlderNode = error instanceof QuorateError && isUnknownRequest(error, machine);
-    throw isFromOlderNode ? needsNewerNodes("watchQuery", error) : error;
+  for await (const { bytes } of caller.watch(machine, () => encoded, { ...options, newestOnly: true })) {
+    if (last !== null && sameBytes(last, bytes)) continue;
+    last = bytes;
+    // A copy, because the reader may change the byte arrays of its answer.
+    yield new Uint8Array(bytes);
   }
 }

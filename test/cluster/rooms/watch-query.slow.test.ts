@@ -90,16 +90,6 @@ for (const { what, targetOf } of [
     }
     assert.deepEqual(answers, [null, "1", "2", "3"]);
   });
-
-  test(`a node that cannot follow a query of ${what} is said to need an upgrade`, async (t) => {
-    // Only their codecs see the request, as in an older release.
-    const older = machines.map((machine) => ({ ...machine, reducer: undefined }));
-    const cluster = await startCluster(t, { nodes: 1, machines: older });
-    await assert.rejects(collect(watchQuery(targetOf(cluster.connect()), "a")), {
-      code: "NOT_ACTIVE",
-      message: /watchQuery needs a newer release/u,
-    });
-  });
 }
 
 test("a query follows its room to another group, and sees transactions", async (t) => {

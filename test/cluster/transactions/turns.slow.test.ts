@@ -167,32 +167,22 @@ test("the waiters of a dead client hold a key for at most 2 s in all", async (t)
 });
 
 const READER = { read: [], write: [], lock: [], machines: [], metrics: false, admin: false, readRoom: ["accounts/"] };
-for (const { what, thinkMs, refuse } of [
-  {
-    what: "a token that may only read",
-    thinkMs: 1_500,
-    refuse: (frame: never) => (framePermissions(frame).every((each) => allows(READER, each)) ? null : "DENIED"),
-  },
-  {
-    what: "nodes without queues",
-    thinkMs: 1_500,
-    refuse: ({ kind, machine }) => (kind === "read" && machine === COMMIT_ADDRESS ? "UNKNOWN_MACHINE" : null),
-  },
-])
-  test(`with ${what}, a slow transaction ends among writers`, async (t) => {
-    const bank = await startBank(t);
-    const q = connectRefused(bank, refuse);
-    const stopWriting = keepWriting(bank);
-    let runs = 0;
-    const balance = await q.transact(async (tx) => {
-      runs += 1;
-      await tx.in(q.keyed(accounts).at(bank.b.key)).read();
-      await bank.world.sleep(thinkMs);
-      return tx.in(q.keyed(accounts).at(bank.a.key)).read();
-    });
-    await stopWriting();
-    assert.deepEqual([balance, runs], [100, 2]);
+test("with a token that may only read, a slow transaction ends among writers", async (t) => {
+  const bank = await startBank(t);
+  const q = connectRefused(bank, (frame) =>
+    framePermissions(frame).every((each) => allows(READER, each)) ? null : "DENIED",
+  );
+  const stopWriting = keepWriting(bank);
+  let runs = 0;
+  const balance = await q.transact(async (tx) => {
+    runs += 1;
+    await tx.in(q.keyed(accounts).at(bank.b.key)).read();
+    await bank.world.sleep(1_500);
+    return tx.in(q.keyed(accounts).at(bank.a.key)).read();
   });
+  await stopWriting();
+  assert.deepEqual([balance, runs], [100, 2]);
+});
 
 test("a weak claim delays a writer by at most 6 s, whatever its time and however often it is renewed", async (t) => {
   const { q, world, b } = await startBank(t);

@@ -285,7 +285,7 @@ export type ServerFrame =
    */
   | { readonly kind: "leaders"; readonly leaders: readonly GroupLeader[]; readonly sites?: SitesReport }
   /**
-   * Precedes each `leaders` frame, except in older releases. The id differs from that of an earlier
+   * Precedes each `leaders` frame, once the node has a cluster. The id differs from that of an earlier
    * cluster with the same name and addresses. It is 0 while the node belongs to no cluster.
    */
   | { readonly kind: "cluster"; readonly clusterId: number }

@@ -122,9 +122,6 @@ export class Link {
   /**
    * The node that leads each group, by group, as this replica has last reported. Null if it has not
    * reported the leaders on the present connection.
-   *
-   * Older releases never report them. They close the connection when they receive a request for a
-   * keyed group, a request with `passOn`, or a request to the node itself.
    */
   leaders: ReadonlyMap<number, number> | null = null;
   /**
@@ -132,7 +129,7 @@ export class Link {
    * not reported yet.
    */
   leaderlessSinceMs: number = Infinity;
-  /** What has come with `leaders`, and when. Null in a cluster of one site, and for older releases. */
+  /** What has come with `leaders`, and when. Null in a cluster of one site. */
   sites: SitesReport | null = null;
   reportedMs = 0;
   readonly #options: LinkOptions;
@@ -145,7 +142,7 @@ export class Link {
   #uploadId = 0;
   /** Whether a part of a frame has arrived since the last check for silence. */
   #isDownloading = false;
-  /** The node names its cluster before its first leaders and its first pong, unless its release is too old. */
+  /** The node names its cluster before its first leaders and its first pong. */
   #introduction: "missing" | "requested" | "received" = "missing";
   /**
    * Number of consecutive connections that failed, ended soon after they were opened, or were to a
@@ -238,8 +235,8 @@ export class Link {
   }
 
   /**
-   * Whether the silence is too long for a node that works. Nodes of older releases send nothing while a large call
-   * arrives, so that gets more time.
+   * Whether the silence is too long for a node that works. A large call gets more time: behind a proxy that forwards
+   * only whole messages, the node cannot tell that the call is arriving.
    */
   get seemsCutOff(): boolean {
     return this.#liveness.isSilent(this.#uploadId === 0 ? 0 : 2 * this.#options.limits.pingMs);

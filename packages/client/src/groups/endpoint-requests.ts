@@ -54,11 +54,6 @@ interface RequestDefinition<T> {
    * The default is false.
    */
   readonly mayChange?: boolean;
-  /**
-   * Whether older releases do not know this request, and would close the connection. Default:
-   * false.
-   */
-  readonly needsNewRelease?: boolean;
   /** Whether a node of any cluster may answer. Default: false. */
   readonly suitsAnyCluster?: boolean;
   readonly createFrame: (id: number) => ClientFrame;
@@ -75,7 +70,6 @@ interface RequestDefinition<T> {
 interface EndpointRequest extends ResponseHandler {
   /** The connection to use; null if any replica may answer, and none was chosen yet. */
   link: Link | null;
-  readonly needsNewRelease: boolean;
   readonly suitsAnyCluster: boolean;
   readonly suitsAnyNode: boolean;
   readonly mayChange: boolean;
@@ -159,7 +153,6 @@ export class EndpointRequests {
     const request: RequestDefinition<Uint8Array> = {
       what: `an answer about "${topic}"`,
       mayChange: true,
-      needsNewRelease: true,
       createFrame: (id) => ({ kind: "node-request", id, topic, content }),
       decodeAnswer: (frame) => (frame.kind === "reply" ? frame.bytes : null),
     };
@@ -170,7 +163,6 @@ export class EndpointRequests {
   askForMap(options: CallOptions): Promise<Uint8Array> {
     const request: RequestDefinition<Uint8Array> = {
       what: "the map of groups",
-      needsNewRelease: true,
       createFrame: (id) => ({ kind: "node-request", id, topic: GROUP_MAP_TOPIC, content: new Uint8Array(0) }),
       decodeAnswer: (frame) => (frame.kind === "reply" ? frame.bytes : null),
       isUseful: (bytes) => bytes.length > 0,
@@ -182,7 +174,6 @@ export class EndpointRequests {
   askToLocate(content: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const request: RequestDefinition<Uint8Array> = {
       what: "a lookup",
-      needsNewRelease: true,
       createFrame: (id) => ({ kind: "node-request", id, topic: LOCATE_TOPIC, content }),
       decodeAnswer: (frame) => (frame.kind === "reply" ? frame.bytes : null),
     };
@@ -190,7 +181,7 @@ export class EndpointRequests {
   }
 
   #ask<T>(endpoint: string | null, definition: RequestDefinition<T>, options: CallOptions): Promise<T> {
-    const { what, mayChange = false, needsNewRelease = false, createFrame, decodeAnswer, isUseful } = definition;
+    const { what, mayChange = false, createFrame, decodeAnswer, isUseful } = definition;
     const { clock, limits, endpoints, wakeAt } = this.#options;
     const { timeoutMs = limits.timeoutMs, signal } = options;
     return new Promise((resolve, reject) => {
@@ -203,7 +194,6 @@ export class EndpointRequests {
       };
       const request: EndpointRequest = {
         link: endpoint === null ? null : endpoints.linkToEndpoint(endpoint),
-        needsNewRelease,
         suitsAnyCluster: definition.suitsAnyCluster ?? false,
         suitsAnyNode: endpoint === null,
         mayChange,
@@ -271,16 +261,8 @@ export class EndpointRequests {
     if (!request.suitsAnyCluster) {
       if (link.isForeign)
         return request.fail("WRONG_CLUSTER", `${link.why}, and the endpoints lead to several clusters`);
-      if (this.#options.endpoints.awaitsCluster(link, request.mayChange && !request.needsNewRelease)) return;
-    }
-    if (request.needsNewRelease && link.leaders === null) {
-      // A node reports the leaders right after its first message. If it has not done so by now, its
-      // release is too old, or it has fallen silent. Only a pong tells these apart.
-      const { clock, limits, wakeAt } = this.#options;
-      const reportDueMs = link.openedMs + limits.hedgeMs;
-      if (clock.nowMs() < reportDueMs) return wakeAt(reportDueMs);
-      if (!link.requireIntroduction()) return;
-      return request.fail("BAD_COMMAND", "its release does not know such requests");
+      // The client caches the map and the ranges that any node names, so they must be those of the chosen cluster.
+      if (this.#options.endpoints.awaitsCluster(link, request.mayChange || request.suitsAnyNode)) return;
     }
     request.state = "sent";
     link.ask(request.createFrame, request);

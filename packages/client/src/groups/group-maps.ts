@@ -47,8 +47,8 @@ const ALL_IN_MAIN_GROUP: GroupMap = {
  * Finds out which groups have the keys of a keyed machine. The client gets the map of groups from
  * any node.
  *
- * A node has no map if the keyed groups do not exist yet, or if it runs an older release. The
- * client then asks the main group whether it has the machine. If so, all keys of the machine are
+ * A node has no map while the keyed groups do not exist. The client then asks the main group whether
+ * it has the machine, as in a cluster that was created by 0.1.0. If so, all keys of the machine are
  * there, and stay there even if keyed groups are created later.
  */
 export class GroupMaps {

@@ -1,6 +1,6 @@
 import { backoffMs, type Clock, type Code, isLaterRefusal, nextBackoffMs, QuorateError } from "@quorate/base";
 import type { Caller, CallOptions } from "@quorate/machine";
-import { type GroupMap, hasKey, hintsOfMap, KEYSPACE_MACHINE, type RangeHint, type Span } from "@quorate/ranges";
+import { hasKey, hintsOfMap, KEYSPACE_MACHINE, type RangeHint, type Span } from "@quorate/ranges";
 import { limitCall, shareTimeLimit } from "../retry/limit-call.ts";
 import { limitWait } from "../retry/limit-wait.ts";
 import type { GroupMaps } from "./group-maps.ts";
@@ -155,12 +155,8 @@ export class RangeRouter {
     if (map === null) return null;
     const cache = new RangeCache();
     this.#caches.set(machine, cache);
-    this.#addMap(cache, machine, map, -1);
+    for (const hint of hintsOfMap(map, machine)) this.#add(cache, hint, -1);
     return cache;
-  }
-
-  #addMap(cache: RangeCache, machine: string, map: GroupMap, confirmedAt: number): void {
-    for (const hint of hintsOfMap(map, machine)) this.#add(cache, hint, confirmedAt);
   }
 
   #add(cache: RangeCache, hint: RangeHint, confirmedAt: number): void {
@@ -251,16 +247,7 @@ export class RangeRouter {
     }
     const isFresh = cache.knows(key);
     const confirmedAt = isFresh ? cache.time : -1;
-    let answer: Uint8Array;
-    try {
-      answer = await askToLocate(locateCodecs.request.encode({ machine, key, isFresh }), options);
-    } catch (error) {
-      if (!(error instanceof QuorateError) || (error.code !== "BAD_COMMAND" && error.code !== "DENIED")) throw error;
-      if (machine === KEYSPACE_MACHINE) throw error.code === "DENIED" ? error : oldRelease();
-      // A node of an older release knows only the map.
-      const map = await maps.wait(machine, maps.find(machine)?.version ?? -1, options);
-      return this.#addMap(cache, machine, map, confirmedAt);
-    }
+    const answer = await askToLocate(locateCodecs.request.encode({ machine, key, isFresh }), options);
     const hint = locateCodecs.answer.decode(answer);
     if (!hasKey(hint, key)) throw new QuorateError("BAD_COMMAND", "not-applied", "A node has named another range.");
     this.#add(cache, hint, confirmedAt);
@@ -283,9 +270,4 @@ function notFound(machine: string, cause: QuorateError): QuorateError {
   const what = machine === KEYSPACE_MACHINE ? "a keyspace" : `machine "${machine}"`;
   const message = `The group with the keys of ${what} was not found. ${cause.message}`;
   return new QuorateError(cause.code, "not-applied", message, cause.detail, null, cause);
-}
-
-function oldRelease(): QuorateError {
-  const message = "A node runs a release without keyspaces. Start the new release on every node.";
-  return new QuorateError("NOT_ACTIVE", "not-applied", message);
 }

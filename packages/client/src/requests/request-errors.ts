@@ -51,7 +51,7 @@ export function refusalError(request: Request, frame: ErrorFrame): QuorateError 
     const outcome = code === "MACHINE_FAULT" && request.content.kind === "call" ? "applied" : "not-applied";
     return requestError(request, code, outcome, `was refused: ${frame.message}`);
   }
-  // Nodes of older releases answer `not-applied` even if the log may have applied an earlier copy.
+  // The client itself refuses a copy for another cluster as `not-applied`, but the first cluster may have applied one.
   const outcome = code === "SESSION_ENDED" && request.mayBeApplied ? "unknown" : frame.outcome;
   if (code !== "REFUSED") return requestError(request, code, outcome, `ended: ${frame.message}`);
   return refusedError(reasonInMessage(frame.message), request.describe(), outcome, {}, request.id);

@@ -28,8 +28,6 @@ export interface LeaderSearchOptions {
  * While the client cannot reach the leader that a replica reports, that replica relays the calls, and
  * the client dials the leader in the background. Once that succeeds, new calls wait for the relayed
  * ones, which they would otherwise overtake, and then go to the leader.
- *
- * Unlike `ReportedLeader`, this also works with older releases, whose nodes do not report leaders.
  */
 export class LeaderSearch implements CallLinks {
   readonly #options: LeaderSearchOptions;

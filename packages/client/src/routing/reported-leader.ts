@@ -12,7 +12,7 @@ export interface ReportedLeaderOptions {
   readonly clock: Clock;
   readonly endpoints: Endpoints;
   readonly refusals: Refusals;
-  /** If a node does not report the leaders within this time, its release is too old to do so. */
+  /** If a node does not report the leaders within this time, another one is dialled. */
   readonly hedgeMs: number;
   /** Whether all requests go to one replica, which passes them on to the leader if necessary. */
   readonly staysAtOneNode: boolean;

@@ -27,7 +27,7 @@ import type { KvWatchEvent, WatchOptions } from "./watch.ts";
 
 const START_ATTEMPTS_MAX = 10;
 const UNDO_BYTES_MAX = 128 << 20;
-/** How long a scan without a `timeoutMs` waits for its watch at most. Older nodes may never report the progress that it needs. */
+/** How long a scan without a `timeoutMs` waits for its watch at most. */
 const WATCH_WAIT_MS = 10_000;
 
 /** Closes the undo log of a scan whose consumer has dropped the iterator without ending it. */

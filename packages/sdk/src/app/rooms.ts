@@ -153,12 +153,12 @@ function unusableKeyError(room: string, method: string): QuorateError {
   return new QuorateError("BAD_OPTION", "not-applied", message, { argument: "options" });
 }
 
-/** A group that is not upgraded does not understand a call with a key. */
+/** A group whose log has an old version does not understand a call with a key. */
 function explainOldGroup(error: unknown, room: string): unknown {
   if (!(error instanceof QuorateError) || error.reason !== "not-understood") return error;
   if (error.outcome !== "not-applied" || error.request === null) return error;
   const message =
-    `A call to ${nameRoom(room)} with an idempotencyKey needs release 0.5.0 or later on all nodes. ` +
+    `A call to ${nameRoom(room)} with an idempotencyKey needs a version that is not in force yet. ` +
     "Complete the upgrade (see: quorate upgrade status), or call the room within q.transact(run, { idempotencyKey }).";
   return new QuorateError("NOT_ACTIVE", "not-applied", message, error.detail, error.request, error);
 }

@@ -24,9 +24,9 @@ const RUN_MS_MAX = 60_000;
 
 /**
  * A transaction tries these in order, as far as the nodes refuse them. `weak` is for a token that may not write what
- * the transaction reads, and `unqueued` for nodes of a release without queues.
+ * the transaction reads.
  */
-const MODES = ["queued", "weak", "unqueued", "none"] as const;
+const MODES = ["queued", "weak", "none"] as const;
 type Mode = (typeof MODES)[number];
 const REFUSALS: ReadonlySet<Code> = new Set<Code>(["DENIED", "UNKNOWN_MACHINE", "TOO_LARGE"]);
 
@@ -67,7 +67,7 @@ export class Claim {
 
   /** Whether `takeTurn` waits for the holders of the keys. */
   get isQueued(): boolean {
-    return this.#mode === "queued" || this.#mode === "weak";
+    return this.#mode !== "none";
   }
 
   /** Claims the keys of the next try, and waits until no intent and no older request holds them. */
@@ -166,16 +166,11 @@ export class Claim {
   async #askGroup(group: number, accesses: readonly MachineAccess[], onlyWaits: boolean): Promise<number> {
     const [caller, claimant, mode] = [this.#router.callerOf(group), this.claimant!, this.#mode];
     if (!onlyWaits) this.groups.add(group);
-    if (this.isQueued) {
-      const holdMs = this.#longestStallMs > RENEW_MS ? Math.min(HOLD_MS_MAX, Math.ceil(2 * this.#longestStallMs)) : 0;
-      const request = turnRequests.encode({ claimant, accesses, onlyWaits, holdMs });
-      for (let isOver = false; !isOver;) {
-        const { bytes } = await caller.read(COMMIT_ADDRESS, request, { ...this.#remaining(), level: "linearizable" });
-        isOver = this.#mode !== mode || rangesResults.decode(bytes).kind === "done";
-      }
-    } else if (!onlyWaits) {
-      const request = commitRequests.encode({ kind: "claim", claimant, spans: accesses });
-      await caller.call(COMMIT_ADDRESS, request, this.#remaining());
+    const holdMs = this.#longestStallMs > RENEW_MS ? Math.min(HOLD_MS_MAX, Math.ceil(2 * this.#longestStallMs)) : 0;
+    const request = turnRequests.encode({ claimant, accesses, onlyWaits, holdMs });
+    for (let isOver = false; !isOver;) {
+      const { bytes } = await caller.read(COMMIT_ADDRESS, request, { ...this.#remaining(), level: "linearizable" });
+      isOver = this.#mode !== mode || rangesResults.decode(bytes).kind === "done";
     }
     return this.#clock.nowMs();
   }

@@ -12,8 +12,9 @@ import {
   type RangesResult,
   rangesResults,
 } from "@quorate/machine";
+import { notActiveError } from "../not-active.ts";
 import { Claim } from "./claim.ts";
-import { describeTries, isConflict, notActive, type TryAbort } from "./errors.ts";
+import { describeTries, isConflict, type TryAbort } from "./errors.ts";
 import type { Lobby } from "./lobby.ts";
 
 const PAUSE_MS_MAX = 32;
@@ -116,7 +117,7 @@ export class Contest {
       return result;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (error.code === "UNKNOWN_MACHINE") throw notActive(error);
+      if (error.code === "UNKNOWN_MACHINE") throw notActiveError("A transaction", error);
       if (error.code === "DENIED" && claimant !== null && claim.fallBack(error, mode)) return null;
       throw error;
     }

@@ -55,11 +55,6 @@ export function describeTries(tries: number, conflicts: number, last: TryAbort):
   return `after ${count}. In the last one, ${WORDS[last.cause]}: ${where}. Raise timeoutMs, or let fewer callers use the same keys.`;
 }
 
-export function notActive(cause: QuorateError): QuorateError {
-  const message = "Transactions need a newer release on all nodes. To see which lack it, run: quorate upgrade status";
-  return new QuorateError("NOT_ACTIVE", "not-applied", message, {}, cause.request, cause);
-}
-
 /** Whatever became of a claim or a check, the writes of the transaction were not applied. */
 export function throwNotApplied(error: unknown): never {
   if (!(error instanceof QuorateError)) throw error;

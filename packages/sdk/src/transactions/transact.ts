@@ -220,23 +220,13 @@ class Scope implements TransactionRun {
   async commit(): Promise<TryAbort | null> {
     if (this.#writes.length === 0) return this.#checkReads();
     const steps = [...this.#reads, ...this.#writes.map((command) => ({ command }))];
-    try {
-      const { abort } = await tryCommit(this.#contest, steps, false);
-      if (abort === undefined) return null;
-      const part = Math.max(0, abort.part - this.#reads.length);
-      if (!mayPass(abort) && this.#fallsBack([this.#writes[part]!], abortError(abort))) return FALLBACK;
+    const { abort } = await tryCommit(this.#contest, steps, false);
+    if (abort === undefined) return null;
+    const part = Math.max(0, abort.part - this.#reads.length);
+    if (mayPass(abort) || this.#writes[part]!.shared?.needsFallback(abortError(abort)) !== true)
       return { ...abort, part };
-    } catch (error) {
-      // An older leader refuses the whole request.
-      if (this.#fallsBack(this.#writes, error)) return FALLBACK;
-      throw error;
-    }
-  }
-
-  #fallsBack(writes: readonly PlannedCommand<unknown>[], error: unknown): boolean {
-    if (!writes.some(({ shared }) => shared?.needsFallback(error))) return false;
     this.#contest.mayShare = false;
-    return true;
+    return FALLBACK;
   }
 
   /** Returns a conflict if the function may have thrown because its reads were inconsistent. */

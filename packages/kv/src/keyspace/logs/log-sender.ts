@@ -4,7 +4,7 @@ import { covers, hasKey, KEYSPACE_MACHINE, type Span } from "@quorate/ranges";
 import { type Delete, FLAG_KEYS_ONLY, type Put, type Result } from "../../machine/command.ts";
 import { findSmallerLimit } from "../client/keyspace-client.ts";
 import type { Keyspace } from "../client/keyspace.ts";
-import { hasCode, isUnknownCommand, UPGRADE_PAUSE_MS } from "../client/older-nodes.ts";
+import { hasCode, isInactiveCommand } from "../client/refusals.ts";
 import { readPage } from "../client/reads.ts";
 import type { KeyspaceRouter } from "../client/router.ts";
 import { Scope } from "../client/scope.ts";
@@ -17,6 +17,9 @@ import {
   spanOfAppend,
   type Unwatched,
 } from "./log-commands.ts";
+
+/** A kind of command that the version of a group's log lacks is not tried again for this long. */
+const UPGRADE_PAUSE_MS = 5_000;
 
 type Place = Pick<Keyspace, "name" | "tenant">;
 
@@ -39,7 +42,7 @@ export interface Deletion {
 /** Sends the commands of logs, for one connection. */
 export class LogSender {
   readonly #router: KeyspaceRouter;
-  /** The kinds of commands that a group has not understood. */
+  /** The kinds of commands that the version of a group's log lacks. */
   readonly #pausedUntilMs = new Map<LogCommand["kind"], number>();
 
   constructor(router: KeyspaceRouter) {
@@ -67,7 +70,7 @@ export class LogSender {
     try {
       const result = await this.#router.ask(span.from, options, async (caller, range, remaining) =>
         covers(range, span) && keys.every((key) => hasKey(range, key))
-          ? this.#sendIfKnown(caller, command, remaining)
+          ? this.#sendIfActive(caller, command, remaining)
           : null,
       );
       return result === null ? null : scope.expect("increment", result).value;
@@ -82,12 +85,12 @@ export class LogSender {
     return new Scope(name, "").expect("increment", keyspaceCodecs.result.decode(bytes)).value;
   }
 
-  /** Whether the nodes are thought to know `appendIf`. */
+  /** Whether `appendIf` is thought to be active. */
   get mayPlanAppends(): boolean {
     return !this.#isPaused("appendIf");
   }
 
-  /** Whether the nodes are thought to know `appendLatched`. Otherwise `append` leaves the latch out. */
+  /** Whether `appendLatched` is thought to be active. Otherwise `append` leaves the latch out. */
   get mayLatch(): boolean {
     return !this.#isPaused("appendLatched");
   }
@@ -111,7 +114,7 @@ export class LogSender {
   ): PlannedCommand<unknown> {
     const command: Append = { kind: "appendIf", prefix: new Scope(name, "").prefix, known, entries, ...UNCONDITIONAL };
     const needsFallback = (error: unknown): boolean => {
-      if (isUnknownCommand(error)) this.#pause("appendIf");
+      if (isInactiveCommand(error)) this.#pause("appendIf");
       else if (hasCode(error, "REFUSED") && hasInnerReason((error as Error).message, "log-ends-earlier")) forgetKnown();
       else return false;
       return true;
@@ -162,17 +165,17 @@ export class LogSender {
   }
 
   async #sendUnwatched(caller: Caller, operation: Put | Delete, readAt: number, options: CallOptions): Promise<Result> {
-    const result = await this.#sendIfKnown(caller, { kind: "unwatched", operation, readAt }, options);
+    const result = await this.#sendIfActive(caller, { kind: "unwatched", operation, readAt }, options);
     return result ?? send(caller, operation, options);
   }
 
-  /** Returns null if the group has nodes of an earlier release. */
-  async #sendIfKnown(caller: Caller, command: LogCommand, options: CallOptions): Promise<Result | null> {
+  /** Returns null if the version of the group's log lacks the command. */
+  async #sendIfActive(caller: Caller, command: LogCommand, options: CallOptions): Promise<Result | null> {
     if (this.#isPaused(command.kind)) return null;
     try {
       return await send(caller, command, options);
     } catch (error) {
-      if (!isUnknownCommand(error)) throw error;
+      if (!isInactiveCommand(error)) throw error;
       this.#pause(command.kind);
       return null;
     }

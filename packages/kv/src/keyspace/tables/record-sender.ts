@@ -4,7 +4,7 @@ import { covers, type Span } from "@quorate/ranges";
 import { toKeyRange } from "../../client/entry.ts";
 import { FLAG_COUNT_ONLY, FLAG_DESCENDING } from "../../machine/command.ts";
 import type { Keyspace } from "../client/keyspace.ts";
-import { hasCode, isUnknownCommand, UPGRADE_PAUSE_MS } from "../client/older-nodes.ts";
+import { hasCode, isInactiveCommand } from "../client/refusals.ts";
 import type { KeyspaceRouter } from "../client/router.ts";
 import { Scope } from "../client/scope.ts";
 import { keyspaceCodecs } from "../machine/messages.ts";
@@ -27,11 +27,9 @@ interface WantedPage {
 
 /** Sends the requests that write one record, or read one page. Each `prefix` is that of the routing keys of a tenant. */
 export class RecordSender {
-  readonly #router: Pick<KeyspaceRouter, "ask" | "nowMs">;
-  #pausedUntilMs = -Infinity;
-  #selectsFromMs = -Infinity;
+  readonly #router: Pick<KeyspaceRouter, "ask">;
 
-  constructor(router: Pick<KeyspaceRouter, "ask" | "nowMs">) {
+  constructor(router: Pick<KeyspaceRouter, "ask">) {
     this.#router = router;
   }
 
@@ -41,7 +39,6 @@ export class RecordSender {
     command: RecordCommand,
     options: CallOptions,
   ): Promise<"written" | "unprepared" | "declined"> {
-    if (this.#pausedUntilMs > -Infinity && this.#router.nowMs() < this.#pausedUntilMs) return "declined";
     try {
       const bytes = keyspaceCodecs.command.encode(command);
       const reply = await this.#router.ask(command.key, options, async (caller, range, remaining) =>
@@ -49,15 +46,13 @@ export class RecordSender {
       );
       return reply === null ? "declined" : "written";
     } catch (error) {
-      if (isUnknownCommand(error)) this.#pausedUntilMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
-      else if (!hasCode(error, "REFUSED", "TOO_LARGE", "DENIED")) throw error;
+      if (!isInactiveCommand(error) && !hasCode(error, "REFUSED", "TOO_LARGE", "DENIED")) throw error;
       return hasInnerReason((error as QuorateError).message, "needs-transaction") ? "unprepared" : "declined";
     }
   }
 
-  /** Returns null if the node does not know the query, or the token may read only a part of the tenant. */
+  /** Returns null if the token may read only a part of the tenant. */
   async select({ name, tenant }: Keyspace, wanted: WantedPage, options: CallOptions): Promise<SelectAnswer | null> {
-    if (this.#router.nowMs() < this.#selectsFromMs) return null;
     const { index, firstValue, limit, descending } = wanted;
     const scope = new Scope(name, tenant);
     const { from, end } = scope.span(toKeyRange(wanted.range), wanted.after, descending);
@@ -79,8 +74,7 @@ export class RecordSender {
       );
       return scope.expect("select", keyspaceCodecs.answer.decode(reply.bytes));
     } catch (error) {
-      if (isUnknownCommand(error)) this.#selectsFromMs = this.#router.nowMs() + UPGRADE_PAUSE_MS;
-      else if (!hasCode(error, "DENIED")) throw error;
+      if (!hasCode(error, "DENIED")) throw error;
       return null;
     }
   }
@@ -97,7 +91,7 @@ export class RecordSender {
         caller.call(KEYSPACE_MACHINE, bytes, left),
       );
     } catch (error) {
-      if (isUnknownCommand(error)) return false;
+      if (isInactiveCommand(error)) return false;
       if (!(error instanceof QuorateError)) throw error;
       if (error.code !== "REFUSED") throw new QuorateError(error.code, "not-applied", error.message, error.detail);
     }

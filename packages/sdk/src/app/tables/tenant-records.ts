@@ -213,7 +213,8 @@ export class TenantRecords {
     const { keyspace, sender, options } = this.tenant;
     const old = await this.layout();
     if (needsNodes(layout) && (old === null || !needsNodes(old))) {
-      const what = "indexes with names and migrations need a newer release on all nodes. Run: quorate upgrade status";
+      const what =
+        "indexes with names and migrations need a version that is not in force yet. Run: quorate upgrade status";
       if (!(await sender.areIndexesKept(tenantPrefix(keyspace.name, keyspace.tenant), options)))
         throw tableError(this.tenant, "", what, "NOT_ACTIVE");
     }
