@@ -271,6 +271,7 @@ export class NodeParts {
       saveAddresses: (addresses) => this.#addressesFile.save(addresses),
       clock: this.#clock,
       seed: this.#seed,
+      refusesOldPeers: true,
       ...(tls === undefined ? {} : { tls }),
     });
   }

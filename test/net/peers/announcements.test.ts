@@ -25,7 +25,7 @@ function startDialling() {
     incarnation: () => 10,
     firstItems: () => [],
     encodeProbe: () => new Uint8Array(0),
-    checkCluster: () => null,
+    checkAnnouncement: () => null,
     node: 2,
     urls: () => ["ws://two"],
     clock,

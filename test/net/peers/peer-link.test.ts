@@ -22,7 +22,7 @@ function setUp(self: number) {
     incarnation: () => 10,
     firstItems: () => [],
     encodeProbe: () => new Uint8Array(0),
-    checkCluster: () => null,
+    checkAnnouncement: () => null,
     node: 2,
     urls: () => peer.urls,
     clock,

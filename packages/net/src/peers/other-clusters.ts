@@ -20,7 +20,7 @@ export class OtherClusters {
     this.#clock = clock;
   }
 
-  /** Returns a refusal if the sender announces another cluster. Older releases announce none. */
+  /** Returns a refusal if the sender announces another cluster. */
   check(messages: readonly ReceivedMessage[]): HandshakeRefusal | null {
     for (const { from, message } of messages) {
       if (message.kind !== "announcement") continue;

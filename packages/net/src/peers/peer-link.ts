@@ -35,8 +35,8 @@ export interface PeerLinkOptions {
   readonly firstItems: () => readonly Uint8Array[];
   /** Returns a first frame from which the peer learns no address. */
   readonly encodeProbe: () => Uint8Array;
-  /** See `OtherClusters.check`. */
-  readonly checkCluster: (messages: readonly ReceivedMessage[]) => HandshakeRefusal | null;
+  /** Returns a refusal if the peer announces another cluster, or a release that is too old. */
+  readonly checkAnnouncement: (messages: readonly ReceivedMessage[]) => HandshakeRefusal | null;
   readonly node: number;
   /** Returns the URLs at which the peer may listen, the most likely one first. Never empty. */
   readonly urls: () => readonly string[];
@@ -229,8 +229,10 @@ export class PeerLink {
 
   /** Checks the first frame on a connection that this node has opened. Throws `BadFrame`. */
   #checkAnswer(frame: Uint8Array): HandshakeRefusal | null {
-    const { self, node, checkCluster } = this.#options;
-    return checkPeerHello(self, decodePeerHello(frame), node, () => true) ?? checkCluster(decodePeerFrame(frame, node));
+    const { self, node, checkAnnouncement } = this.#options;
+    return (
+      checkPeerHello(self, decodePeerHello(frame), node, () => true) ?? checkAnnouncement(decodePeerFrame(frame, node))
+    );
   }
 
   /**
@@ -405,7 +407,7 @@ export class PeerLink {
 
   /**
    * The machine of a former member may have formed a second cluster, which knows no address of this one. The probe
-   * never becomes the link, so a node that is still forming, or too old to name its cluster, stays apart.
+   * never becomes the link, so a node that is still forming stays apart.
    */
   #startProbe(): void {
     const { clock, openSocket, encodeProbe, counters } = this.#options;
@@ -437,7 +439,8 @@ export class PeerLink {
   #askPeerToDial(): void {
     const { node, openSocket, clock, limits, receive } = this.#options;
     let cancelTimeout = (): void => undefined;
-    let isLate = false;
+    /** Why this node has ended the attempt. It overrides the reason with which the peer closes. */
+    let ownFailure: string | null = null;
     const url = this.#nextUrl();
     const socket = openSocket(url, {
       opened: () => socket.send(this.encodeHello()),
@@ -446,8 +449,9 @@ export class PeerLink {
         if (this.#dialRequest !== socket || this.#isOpen) return;
         try {
           const refusal = this.#checkAnswer(bytes);
-          if (refusal === null) receive(decodePeerFrame(bytes, node));
-          else socket.close(refusal.code, refusal.reason);
+          if (refusal === null) return receive(decodePeerFrame(bytes, node));
+          ownFailure = refusal.reason;
+          socket.close(refusal.code, refusal.reason);
         } catch (error) {
           const { code, reason } = toRefusal(error);
           socket.close(code, reason);
@@ -461,7 +465,7 @@ export class PeerLink {
         if (this.#dialRequest !== socket) return;
         this.#dialRequest = null;
         if (this.#isClosed || this.#socket !== null) return;
-        this.#failures.set(url, isLate ? NO_ANSWER : this.#explainDialRequest(end));
+        this.#failures.set(url, ownFailure ?? this.#explainDialRequest(end));
         this.#notOpenReason = refused
           ? "nobody listens there"
           : code === CloseCode.dialsBack || reason === ""
@@ -473,7 +477,7 @@ export class PeerLink {
     });
     this.#dialRequest = socket;
     cancelTimeout = clock.after(limits.helloMs, () => {
-      isLate = true;
+      ownFailure ??= NO_ANSWER;
       socket.terminate();
     });
   }

@@ -24,6 +24,7 @@ import { NET_LIMITS, type NetLimits } from "../limits.ts";
 import type { OpenSocket, Socket, SocketEvents } from "../socket.ts";
 import { AddressBook } from "./address-book.ts";
 import { FormerMembers } from "./former-members.ts";
+import { checkRelease } from "./old-peers.ts";
 import { OtherClusters } from "./other-clusters.ts";
 import { PeerLink } from "./peer-link.ts";
 import type { PeerStatus } from "./peer-status.ts";
@@ -80,6 +81,11 @@ export interface PeerTransportOptions {
   readonly seed: number;
   /** The secret that all nodes share. The default is none. */
   readonly credential?: string;
+  /**
+   * Whether to refuse peers whose release is too old for a rolling upgrade. By default, they are accepted, because
+   * simulated nodes announce low versions in order to write old logs.
+   */
+  readonly refusesOldPeers?: boolean;
   readonly limits?: Partial<NetLimits>;
   /** Opens the WebSocket to a peer. */
   readonly openSocket: OpenSocket;
@@ -138,6 +144,7 @@ class WebSocketTransport implements PeerTransport {
   #lastGroup = -1;
   #lastSenderItem: Uint8Array = new Uint8Array(0);
   readonly #otherClusters: OtherClusters;
+  readonly #refusesOldPeers: boolean;
   readonly #incarnation: () => number;
   readonly #addresses: AddressBook;
   readonly #formerMembers: FormerMembers;
@@ -163,6 +170,7 @@ class WebSocketTransport implements PeerTransport {
     this.#saveAddresses = options.saveAddresses ?? ((): void => undefined);
     this.#memberIncarnation = options.memberIncarnation ?? ((): number => 0);
     this.#otherClusters = new OtherClusters(clock);
+    this.#refusesOldPeers = options.refusesOldPeers ?? false;
     this.#incarnation = incarnation;
     this.#formerMembers = new FormerMembers({
       clock,
@@ -177,9 +185,9 @@ class WebSocketTransport implements PeerTransport {
         incarnation,
         firstItems: () => this.#greeting,
         encodeProbe: () => this.#encodeProbe(),
-        checkCluster: (messages) => {
+        checkAnnouncement: (messages) => {
           this.#formerMembers.noteAlive(peer);
-          return this.#otherClusters.check(messages);
+          return this.#otherClusters.check(messages) ?? this.#checkRelease(messages);
         },
         node: peer,
         urls: () => this.#addresses.listCandidates(peer).map((endpoint) => endpoint + PEER_PATH),
@@ -266,6 +274,10 @@ class WebSocketTransport implements PeerTransport {
 
   describeOtherClusters(): readonly string[] {
     return this.#otherClusters.describe(this.#self.node);
+  }
+
+  #checkRelease(messages: readonly ReceivedMessage[]): HandshakeRefusal | null {
+    return this.#refusesOldPeers ? checkRelease(messages) : null;
   }
 
   #encodeProbe(): Uint8Array {
@@ -368,6 +380,8 @@ class WebSocketTransport implements PeerTransport {
           socket.send(encodePeerHello({ ...this.#self, incarnation: this.#incarnation() }, this.#greeting));
           return refuse(refusal);
         }
+        refusal = this.#checkRelease(greeting);
+        if (refusal !== null) return refuse(refusal);
         // The answer must have the last address of the peer, so that a new disk can raise its version.
         this.#formerMembers.noteAlive(hello.node);
         // The peer may be new. If its first frame announces its address, this adds it to `#peers`.
