@@ -72,19 +72,21 @@ async function fillKeys(kv) {
 }
 
 /**
- * Release 0.3.0 has no `insert`, `update` or named indexes, so it gets what its users would write.
- *
  * @param {typeof import("quorate")} quorate @param {import("quorate").Quorate} q @param {number} connection
  * @returns {Promise<Call>}
  */
 async function prepareOrders({ table, typed }, q, connection) {
   /** @typedef {{ id: number, customer: number, status: number, note: string }} Order */
   const record = /** @type {ReturnType<typeof import("quorate").typed<Order>>} */ (typed());
-  const orders = table({ name: "orders", record, key: "id", indexes: ["customer", "status"] });
+  const orders = table({
+    name: "orders",
+    record,
+    key: "id",
+    indexes: { byCustomer: ["customer"], byStatus: ["status"] },
+  });
   const client = q.table(orders);
-  const isOld = !Object.hasOwn(client.at("0"), "update");
   const insert = (/** @type {number} */ tenant, /** @type {number} */ id) =>
-    client.at(`${tenant}`)[isOld ? "put" : "insert"]({ id, customer: draw(keys), status: draw(4), note: text });
+    client.at(`${tenant}`).insert({ id, customer: draw(keys), status: draw(4), note: text });
   if (operation === "insert") return () => insert(draw(tenants), ++lastId);
   const fill = async (/** @type {unknown} */ _, /** @type {number} */ tenant) => {
     for (let id = tenant; id < keys; id += tenants) await insert(tenant, id);
@@ -92,14 +94,7 @@ async function prepareOrders({ table, typed }, q, connection) {
   if (connection === 0) await Promise.all(Array.from({ length: tenants }, fill));
   return () => {
     const [id, customer] = [draw(keys), draw(keys)];
-    const tenant = `${id % tenants}`;
-    if (!isOld) return client.at(tenant).update(id, { customer });
-    return q.transact(async (tx) => {
-      const records = tx.table(orders).at(tenant);
-      const order = await records.get(id);
-      if (order === null) throw new Error(`the order ${id} is missing`);
-      records.put({ ...order, customer });
-    });
+    return client.at(`${id % tenants}`).update(id, { customer });
   };
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compareApps, loadApp, queue, room, table, typed } from "@quorate/app";
+import { tableAllowingList } from "./unnamed-indexes.ts";
 
 const record = typed();
 const tableWith = (fields) => table({ name: "t", record, key: "a", ...fields });
@@ -19,16 +20,9 @@ for (const { what, define, message } of [
   { what: "a schema for nothing", define: () => counter({ input: { ad: record } }), message: /"ad", which is no/ },
   { what: "a numbered migration", define: () => counter({ migrations: { 2: (old) => old } }), message: /a letter/ },
   { what: "no schema", define: () => queue({ name: "q", job: {} }), message: /Standard Schema/ },
-  {
-    what: "an index of three fields",
-    define: () => table({ name: "t", record, key: "a", indexes: [["a", "b", "c"]] }),
-    message: /pairs of fields/,
-  },
-  {
-    what: "two indexes of a field",
-    define: () => table({ name: "t", record, key: "a", indexes: ["b", ["b", "c"]] }),
-    message: /two indexes begin with "b"/,
-  },
+  { what: "a list of indexes", define: () => tableWith({ indexes: ["b"] }), message: /give each index a name/ },
+  { what: "an empty list of indexes", define: () => tableWith({ indexes: [] }), message: /Leave out an empty list/ },
+  { what: "a field as its indexes", define: () => tableWith({ indexes: "b" }), message: /give each index a name/ },
   {
     what: "a named index of five fields",
     define: () => tableWith({ indexes: { i: ["a", "b", "c", "d", "e"] } }),
@@ -111,7 +105,8 @@ test("a comparison lists what is added and removed, and whose migrations must be
   ]);
 });
 
-const users = (more) => table({ name: "users", record: typed(), key: "id", indexes: { byMail: ["mail"] }, ...more });
+const users = (more) =>
+  tableAllowingList({ name: "users", record: typed(), key: "id", indexes: { byMail: ["mail"] }, ...more });
 
 for (const { what, old = users(), next, plan, hidden = /^$/ } of [
   { what: "changes nothing", next: users(), plan: [] },
@@ -135,9 +130,10 @@ for (const { what, old = users(), next, plan, hidden = /^$/ } of [
     plan: ["+ unique index users (mail)", "- index users (mail)"],
   },
   {
-    what: "takes the name from an index",
-    next: users({ indexes: ["mail"] }),
-    plan: ["~ name of index users (mail): from byMail to none"],
+    what: "names an index of a stored bundle",
+    old: users({ indexes: ["mail"] }),
+    next: users(),
+    plan: ["~ name of index users (mail): from none to byMail"],
   },
   {
     what: "adds a table's migration",

@@ -8,7 +8,7 @@ const items = table({
   name: "items",
   record: typed<{ id: number; color: string; size: number }>(),
   key: "id",
-  indexes: ["color"],
+  indexes: { byColor: ["color"] },
 });
 const carts = room({
   name: "carts",
@@ -55,8 +55,10 @@ export function defineWrongly(): void {
   table({ ...definition, indexes: { byTags: { unique: ["tags"] } } });
   // @ts-expect-error an index has at most four fields
   table({ ...definition, indexes: { byAll: ["status", "due", "owner", "slug", "id"] } });
-  // @ts-expect-error only an index with a name takes a date
-  table({ ...definition, indexes: ["due"] });
+  // @ts-expect-error an index needs a name
+  table({ ...definition, indexes: ["slug"] });
+  // @ts-expect-error an index needs a name
+  table({ ...definition, indexes: [["status", "slug"]] });
   // @ts-expect-error a key cannot be missing
   table({ ...definition, key: "owner" });
 }
@@ -75,7 +77,7 @@ export async function useTable(q: Quorate, now: Date, status: Task["status"], un
   await own.update(1, { status: "done", due: undefined, owner: null });
   // @ts-expect-error there is no such index
   own.query("byStatus");
-  // @ts-expect-error an index without a name has no query
+  // @ts-expect-error a query takes the name of an index, not its field
   q.table(items).at("t").query("color");
   // @ts-expect-error there is no such status
   own.query("byDue", { status: "closed" });

@@ -20,7 +20,7 @@ import { gate, NO_BYTES, nothing } from "../cluster/fakes.ts";
 const sum = { version: 1, initial: 0, apply: (state, add) => [state + add, state + add] };
 const [total, counters] = [fromReducer({ name: "total", ...sum }), keyed(fromReducer({ name: "counters", ...sum }))];
 const wallets = room({ name: "wallets", state: 0, methods: { add: (c) => ++c.state } });
-const items = table({ name: "items", record: typed(), key: "id", indexes: ["color"] });
+const items = table({ name: "items", record: typed(), key: "id", indexes: { byColor: ["color"] } });
 const mails = queue({ name: "mails", job: typed() });
 const echo = actor({ name: "echo", initial: 0, handle: (count) => [count + 1, count] });
 const EACH_MINUTE = { cron: "* * * * *", timeZone: "UTC" };

@@ -13,7 +13,7 @@ import { limitMs, limitText } from "../../real-time.ts";
 const SOURCE = `
 import { queue, refuse, room, table, typed } from "quorate";
 export const mails = queue({ name: "mails", job: typed() });
-export const invoices = table({ name: "invoices", record: typed(), key: "id", indexes: [["status", "dueMs"]] });
+export const invoices = table({ name: "invoices", record: typed(), key: "id", indexes: { byDue: ["status", "dueMs"] } });
 export const accounts = room({
   name: "accounts",
   state: { balance: 0 },

@@ -1,10 +1,11 @@
-/** In a table without named indexes and migrations, the methods of 0.3.0 keep their meaning. */
+/** Tables without named indexes and migrations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as v from "valibot";
-import { table, typed } from "@quorate/app";
+import { typed } from "@quorate/app";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
+import { tableAllowingList } from "../../app/unnamed-indexes.ts";
 
 async function start(t) {
   const q = (await startCluster(t, { nodes: 1, groups: 1 })).connect();
@@ -13,7 +14,7 @@ async function start(t) {
   return { q, open, warnings: () => mock.calls.map((call) => call.arguments[0].code) };
 }
 
-const define = (name, record, more = {}) => table({ name, key: "id", record, ...more });
+const define = (name, record, more = {}) => tableAllowingList({ name, key: "id", record, ...more });
 const cents = v.pipe(
   v.number(),
   v.transform((euros) => euros * 100),

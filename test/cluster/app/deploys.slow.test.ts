@@ -203,7 +203,8 @@ test("removing a field needs force only while a stored room has it, also through
   await assert.rejects(deploy({ counter: counter({ methods, migrations }) }), { message: /"older" has it/ });
 });
 
-const users = (more = {}) => table({ name: "users", record: typed(), key: "id", indexes: ["mail"], ...more });
+const users = (more = {}) =>
+  table({ name: "users", record: typed(), key: "id", indexes: { byMail: ["mail"] }, ...more });
 
 for (const { what, old = users(), next } of [
   { what: "removing a table", next: users({ name: "people" }) },

@@ -3,10 +3,12 @@ import { test } from "node:test";
 import * as v from "valibot";
 import { table, typed } from "@quorate/app";
 import { encodeCbor } from "@quorate/base";
+import { checkStoredTenant, readStoredTenant } from "@quorate/sdk";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
+import { tableAllowingList } from "../../app/unnamed-indexes.ts";
 
-const define = (fields) => table({ name: "items", record: typed(), key: "id", ...fields });
+const define = (fields) => tableAllowingList({ name: "items", record: typed(), key: "id", ...fields });
 
 async function start(t) {
   const q = (await startCluster(t, { nodes: 1, groups: 1 })).connect();
@@ -21,6 +23,37 @@ test("a migration may shift the values of a unique index, and lets no duplicate 
   const next = at(define({ indexes, migrations: { fromOne: (row) => ({ ...row, place: row.place + 1 }) } }));
   await assert.rejects(next.insert({ id: -1, place: 220 }), { reason: "not-unique" });
   assert.equal(await next.query("byPlace", { place: { gte: 1 } }).count(), 220);
+});
+
+test("the advice for a list of indexes replaces the stored ones with named ones", async (t) => {
+  const { q, at } = await start(t);
+  const list = ["mail", ["status", "due"]];
+  const old = at(define({ indexes: list }));
+  await old.put({ id: 1, mail: "a", status: "open", due: 2 });
+  assert.throws(() => table({ name: "items", record: typed(), key: "id", indexes: list }), {
+    code: "BAD_OPTION",
+    message: /give each index a name.*buildIndexes\(\).*dropIndex\(/u,
+  });
+
+  const indexes = { byMail: ["mail"], byDue: ["status", "due"] };
+  const named = table({ name: "items", record: typed(), key: "id", indexes });
+  await q.table(named).buildIndexes();
+  await old.put({ id: 2, mail: "b", status: "open", due: 1 });
+  assert.equal(await old.count("status", "open"), 2);
+  for (const fields of Object.values(indexes)) await q.table(named).dropIndex(fields);
+
+  const stored = await readStoredTenant(q, "items", "t", {});
+  assert.deepEqual(
+    stored.indexes.map(({ fields, kind, state }) => ({ fields, kind, state })),
+    Object.values(indexes).map((fields) => ({ fields, kind: "named", state: "built" })),
+  );
+  assert.deepEqual(await collect(checkStoredTenant(q, "items", "t", false, {})), []);
+  const { records } = await at(named).find("status", "open");
+  assert.deepEqual(
+    records.map(({ id }) => id),
+    [2, 1],
+  );
+  assert.equal((await at(named).first("byMail", { mail: "b" })).id, 2);
 });
 
 test("a migration may turn the field of an index without a name into a date", async (t) => {

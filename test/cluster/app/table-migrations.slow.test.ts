@@ -96,7 +96,9 @@ test("a log of version 6 does not guard an index, as the nodes of that version d
 test("an index that cannot be built does not restrict the older definition", async (t) => {
   const { at, old } = await start(t);
   await old.update(1, { tags: ["a"] });
-  await assert.rejects(at(define({ indexes: ["tags"] })).count("tags", "a"), { message: /key 1: .*not added/ });
+  await assert.rejects(at(define({ indexes: { byTags: ["tags"] } })).count("tags", "a"), {
+    message: /key 1: .*not added/,
+  });
   await old.update(2, { tags: ["b"] });
 });
 

@@ -5,8 +5,9 @@ import { table, typed } from "@quorate/app";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
+import { tableAllowingList } from "../../app/unnamed-indexes.ts";
 
-const itemsWith = (...indexes) => table({ name: "items", record: typed(), key: "id", indexes });
+const itemsWith = (...indexes) => tableAllowingList({ name: "items", record: typed(), key: "id", indexes });
 const items = itemsWith(["color", "price"]);
 const tasks = table({
   name: "tasks",
@@ -125,7 +126,7 @@ test("a record that stops the build of a unique index can be corrected", async (
 test("a client with another key is refused", async (t) => {
   const q = await connect(t);
   await q.table(items).at("t").put({ id: 1, sku: 2 });
-  const other = q.table(table({ name: "items", record: typed(), key: "sku", indexes: ["color"] })).at("t");
+  const other = q.table(tableAllowingList({ name: "items", record: typed(), key: "sku", indexes: ["color"] })).at("t");
   for (const call of [
     () => other.get(1),
     () => other.get(2),

@@ -1,8 +1,9 @@
 /** The tables of the model, and what their callers do. */
-import { table, typed } from "@quorate/app";
+import { typed } from "@quorate/app";
 import fc from "fast-check";
 import * as v from "valibot";
 import { FAULTS } from "../harness/program.ts";
+import { tableAllowingList } from "../../app/unnamed-indexes.ts";
 
 /** By release. Clients of all releases run at once. Each has the index of `color`; these come and go. */
 export const SIZE_INDEXES = [null, ["size", "color"], ["size", "due", "color"], ["size", "due", "color"]] as const;
@@ -23,7 +24,7 @@ export const migrates = (place: string, release: number): boolean => place.start
 export const isOutdated = (place: string, release: number) => migrates(place, Infinity) && !migrates(place, release);
 const releasesOf = (name: string) =>
   RELEASES.map((each, release) =>
-    table({ name, key: "id", ...each, ...(migrates(name, release) && { migrations: { flip } }) }),
+    tableAllowingList({ name, key: "id", ...each, ...(migrates(name, release) && { migrations: { flip } }) }),
   );
 export const TABLES = { items: releasesOf("items"), parts: releasesOf("parts") };
 

@@ -1,7 +1,8 @@
 /** The definitions that the table `users` may pass through, and what their clients have written. */
 import assert from "node:assert/strict";
-import { table, typed } from "@quorate/app";
+import { typed } from "@quorate/app";
 import * as v from "valibot";
+import { tableAllowingList } from "../../app/unnamed-indexes.ts";
 
 /** `level` is the number of its migrations. */
 export interface Release {
@@ -34,7 +35,10 @@ export function definitionOf({ level, indexes }: Release) {
   const migrations = level === 0 ? {} : { migrations: Object.fromEntries(MIGRATIONS.slice(0, level)) };
   const name = `${level} ${indexes}`;
   if (!definitions.has(name))
-    definitions.set(name, table({ name: "users", key: "id", record, indexes: INDEXES[indexes], ...migrations }));
+    definitions.set(
+      name,
+      tableAllowingList({ name: "users", key: "id", record, indexes: INDEXES[indexes], ...migrations }),
+    );
   return definitions.get(name);
 }
 

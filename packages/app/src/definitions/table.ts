@@ -4,21 +4,22 @@ import { isSchema, type Schema } from "./schema.ts";
 
 const FIELDS_MAX = 4;
 const NAMED_MAX = 32;
+const NAME_INDEXES = '"indexes" must give each index a name, as in { byDue: ["status", "due"] }';
+const REPLACE_UNNAMED =
+  "If records are stored with the indexes of this list, then call q.table(x).buildIndexes(). " +
+  'Once no client uses the list, remove each old index by its fields, as in q.table(x).dropIndex(["status", "due"])';
 /** Each record begins with the name of its last migration. */
 const MIGRATION = /^(?!\d+$)[ -~]{1,100}$/u;
 
 type Scalar = string | number | boolean | null | undefined;
 type FieldOf<Row, Value> = { [Field in keyof Row]-?: Row[Field] extends Value ? Field : never }[keyof Row] & string;
-/** A field; or a field, and the field by which its records are ordered. */
-type Index<Row> = FieldOf<Row, Scalar> | readonly [FieldOf<Row, Scalar>, FieldOf<Row, Scalar>];
 type FirstField<I> = I extends readonly [infer Field, ...unknown[]] ? Field : I;
 type UpToFour<Field> = readonly [Field, Field?, Field?, Field?];
 type NamedIndex<Row> =
   UpToFour<FieldOf<Row, Scalar | Date>> | { readonly unique: UpToFour<FieldOf<Row, Scalar | Date>> };
-/** For a list of indexes, the compiler infers a `Named` with all names and fields. */
-type FieldsByName<Named> = string extends keyof Named
-  ? Record<never, never>
-  : { readonly [Name in keyof Named]: Named[Name] extends { readonly unique: infer Fields } ? Fields : Named[Name] };
+type FieldsByName<Named> = {
+  readonly [Name in keyof Named]: Named[Name] extends { readonly unique: infer Fields } ? Fields : Named[Name];
+};
 
 /** What {@link table} returns. `Indexed` are the first fields of its indexes, and `Named` has all fields, by name. */
 export interface TableDefinition<Row, Key, Indexed, Named = unknown> {
@@ -28,7 +29,7 @@ export interface TableDefinition<Row, Key, Indexed, Named = unknown> {
   readonly key: string;
   /** The fields of each index. */
   readonly indexes: readonly (readonly string[])[];
-  /** In the order of `indexes`. Missing if they have no names. */
+  /** In the order of `indexes`. An index without an entry here stands for a stored one that has no name. */
   readonly named?: readonly { readonly name: string; readonly isUnique: boolean }[];
   readonly migrations?: Readonly<Record<string, (old: unknown) => unknown>>;
   /** Only the compiler sees this. */
@@ -53,52 +54,40 @@ export interface TableDefinition<Row, Key, Indexed, Named = unknown> {
 export function table<
   Row,
   Key extends FieldOf<Row, string | number>,
-  const Indexes extends Index<Row> = never,
   const Named extends Readonly<Record<string, NamedIndex<Row>>> = Record<never, never>,
 >(definition: {
   readonly name: string;
   readonly record: Schema<unknown, Row>;
   readonly key: Key;
-  /** One to four fields by the name of each index. A list of fields or pairs gives indexes that only `find` can use. */
-  readonly indexes?: Named | readonly Indexes[];
+  /** One to four fields by the name of each index. */
+  readonly indexes?: Named;
   /** Convert stored records, in the order in which they are written. Add new ones at the end. */
   readonly migrations?: Record<string, (old: Untyped) => unknown>;
-}): TableDefinition<
-  Row,
-  Row[Key],
-  FirstField<Indexes | FieldsByName<Named>[keyof FieldsByName<Named>]>,
-  FieldsByName<Named>
-> {
+}): TableDefinition<Row, Row[Key], FirstField<FieldsByName<Named>[keyof FieldsByName<Named>]>, FieldsByName<Named>> {
   const fail = checkDefinition("table", definition, ["name", "record", "key", "indexes", "migrations"]);
-  const { name, record, key, indexes = [], migrations } = definition;
+  const { name, record, key, indexes, migrations } = definition;
   if (!isSchema(record)) fail('"record" must be a Standard Schema, or typed<Record>()');
   if (typeof key !== "string") fail('"key" must be the name of a field');
-  const described = isPlainObject(indexes) ? readNamed(indexes, fail) : { indexes: readList(indexes, fail) };
+  const described = indexes === undefined ? { indexes: [] } : readIndexes(indexes, fail);
   if (migrations !== undefined) checkMigrations(migrations, fail);
   return { kind: "table", name, record, key, ...described, ...(migrations && { migrations }) };
 }
 
 type Fail = (why: string) => never;
 
-function readList(given: unknown, fail: Fail): readonly (readonly string[])[] {
-  const names = 'as in { byDue: ["board", "status", "due"] }';
-  if (!Array.isArray(given) || !given.every((index) => typeof index === "string" || isFieldList(index, 2, 2)))
-    return fail(`"indexes" must list fields, or pairs of fields, or give each index a name, ${names}`);
-  const indexes = (given as readonly (string | string[])[]).map((index) => [index].flat());
-  const twice = indexes.find(([field], place) => indexes.findIndex(([other]) => other === field) < place);
-  if (twice !== undefined)
-    fail(`two indexes begin with ${JSON.stringify(twice[0])}, so "find" could not choose one. Name them, ${names}`);
-  return indexes;
-}
-
-function readNamed(
-  given: Readonly<Record<string, unknown>>,
+function readIndexes(
+  given: unknown,
   fail: Fail,
 ): Pick<TableDefinition<unknown, unknown, unknown>, "indexes" | "named"> {
+  if (Array.isArray(given))
+    return fail(
+      given.length === 0 ? `${NAME_INDEXES}. Leave out an empty list` : `${NAME_INDEXES}. ${REPLACE_UNNAMED}`,
+    );
+  if (!isPlainObject(given)) return fail(NAME_INDEXES);
   const named = Object.entries(given).map(([name, index]) => {
     const isUnique = isPlainObject(index) && Object.keys(index).join() === "unique";
     const fields = isUnique ? index["unique"] : index;
-    if (!isFieldList(fields, 1, FIELDS_MAX) || new Set(fields).size < fields.length)
+    if (!isFieldList(fields) || new Set(fields).size < fields.length)
       return fail(
         `the index "${name}" must be a list of 1 to ${FIELDS_MAX} different fields, or { unique: such a list }`,
       );
@@ -112,8 +101,8 @@ function readNamed(
   return { indexes, named: named.map(({ name, isUnique }) => ({ name, isUnique })) };
 }
 
-function isFieldList(fields: unknown, countMin: number, countMax: number): fields is readonly string[] {
-  if (!Array.isArray(fields) || fields.length < countMin || fields.length > countMax) return false;
+function isFieldList(fields: unknown): fields is readonly string[] {
+  if (!Array.isArray(fields) || fields.length === 0 || fields.length > FIELDS_MAX) return false;
   return fields.every((field) => typeof field === "string");
 }
 

@@ -1,4 +1,4 @@
-import { table, typed } from "@quorate/app";
+import { table, type TableDefinition, typed } from "@quorate/app";
 import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import { entryKeyOf, LAYOUT_KEY, recordKeyOf, type Row, type StoredIndex, TABLE_KEYSPACES } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
@@ -36,7 +36,8 @@ const REFUSALS: readonly unknown[] = ["record-exists", "record-missing", "not-un
 const INDEXES = { byColor: ["color"], bySlug: ["slug"], bySize: ["size", "color"] } as const;
 const definition = { name: "items", record: typed<Item>(), key: "id" } as const;
 const KEYSPACE = TABLE_KEYSPACES + definition.name;
-const plainRelease = table({ ...definition, indexes: ["color"] });
+/** Its index has no name, as in stored tenants and bundles up to 0.8.0. */
+const plainRelease: TableDefinition<Item, number, "color"> = { ...table(definition), indexes: [["color"]] };
 const indexes = { ...INDEXES, bySlug: { unique: INDEXES.bySlug } };
 const newRelease = table({ ...definition, indexes });
 const migratedRelease = table({
