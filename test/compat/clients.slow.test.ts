@@ -1,5 +1,5 @@
 /**
- * Runs random programs of the models of tables and queues twice on today's nodes: with the client of a release, and with
+ * Runs random programs of the models of tables and queues twice on today's nodes: with the client of the last release, and with
  * today's. The answers must be the same, so the release is the model. QUORATE_SEED chooses other programs.
  */
 import assert from "node:assert/strict";
@@ -8,20 +8,17 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import fc from "fast-check";
 import { startTestCluster } from "quorate";
-import { releaseTest } from "../abridged.ts";
 import { type Commands, stepsOf } from "../model/harness/program.ts";
 import { COMMANDS as QUEUE_COMMANDS } from "../model/queues/commands.ts";
 import { COMMANDS as TABLE_COMMANDS } from "../model/tables/commands.ts";
 import { SEED } from "../seeded-random.ts";
 import { QUEUE_APP, QueueClient } from "./clients/queue-client.ts";
-import { BasicTableClient, TableClient } from "./clients/table-client.ts";
+import { TableClient } from "./clients/table-client.ts";
 import { until } from "./processes.ts";
-import { type Commit, FOURTH_RELEASE, PRESENT, RELEASES, ROOT, useRelease, withoutHistory } from "./releases.ts";
-
-const LAST_RELEASE = RELEASES.at(-1)!;
+import { LAST_RELEASE, PRESENT, ROOT, useRelease, withoutHistory } from "./releases.ts";
 
 /** The program has those of `commands` for which `Client` has a method. */
-async function compare(t: TestContext, commit: Commit, Client, commands: Commands, length: number): Promise<void> {
+async function compare(t: TestContext, Client, commands: Commands, length: number): Promise<void> {
   const folder = mkdtempSync(join(ROOT, "quorate-test-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const app = join(folder, "app.mjs");
@@ -38,7 +35,7 @@ async function compare(t: TestContext, commit: Commit, Client, commands: Command
     for (const { name, parameters } of steps) answers.push(await client[name](...parameters).catch(describeError));
     return answers;
   };
-  const releases = [useRelease(commit, join(folder, commit)), PRESENT];
+  const releases = [useRelease(LAST_RELEASE, join(folder, "old")), PRESENT];
   const [expected, actual] = await Promise.all(releases.map(async (each) => answersOf(await each.library())));
 
   for (const [index, { name, parameters }] of steps.entries()) {
@@ -55,11 +52,7 @@ function describeError(error) {
 }
 
 test("tables answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
-  compare(t, LAST_RELEASE, TableClient, TABLE_COMMANDS, 300),
-);
-
-releaseTest("basic tables answer as in 0.3.0", { skip: withoutHistory(FOURTH_RELEASE) }, (t) =>
-  compare(t, FOURTH_RELEASE, BasicTableClient, TABLE_COMMANDS, 300),
+  compare(t, TableClient, TABLE_COMMANDS, 300),
 );
 
 test("workers of the last release share a queue with new ones", { skip: withoutHistory(LAST_RELEASE) }, async (t) => {
@@ -101,5 +94,5 @@ test("workers of the last release share a queue with new ones", { skip: withoutH
 });
 
 test("queues answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
-  compare(t, LAST_RELEASE, QueueClient, QUEUE_COMMANDS, 80),
+  compare(t, QueueClient, QUEUE_COMMANDS, 80),
 );

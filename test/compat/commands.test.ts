@@ -13,7 +13,7 @@ import { SESSION_SUPPORT } from "../../packages/machine/src/session/command.ts";
 import { effectsCommandKinds } from "../../packages/machine/src/system/effects/messages.ts";
 import { rangesCommandKinds } from "../../packages/machine/src/system/transactions/commands.ts";
 import { lineOf, MACHINES, PINNED, SAMPLES, tryDecode } from "./commands.ts";
-import { RELEASES } from "./releases.ts";
+import { LAST_RELEASE } from "./releases.ts";
 
 const PATHS = {
   kv: [...kvCommands.listPaths([]), ...etcdCommands.listPaths([]).map((path) => `etcd.${path}`)],
@@ -38,7 +38,7 @@ const supported = (name: string): number =>
   Number(pinned.find((line) => line.startsWith(`supports ${name} `))?.split(" ")[2] ?? 0);
 
 test("the pinned commands are those of the last release", () => {
-  assert.equal(pinned[0], `release ${RELEASES.at(-1)}`);
+  assert.equal(pinned[0], `release ${LAST_RELEASE}`);
 });
 
 for (const [machine, definition] of Object.entries(MACHINES)) {

@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
@@ -8,33 +6,9 @@ import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import * as machine from "@quorate/machine";
 import fc from "fast-check";
-import { connect, startTestCluster } from "quorate";
-import { quorate } from "../quorate/command.ts";
-import { buildRelease, FIRST_RELEASE, useRelease, withoutHistory } from "./releases.ts";
+import { buildRelease, FIRST_RELEASE, withoutHistory } from "./releases.ts";
 
 const options = { skip: withoutHistory(FIRST_RELEASE) };
-
-test(
-  "a client of the first release is told that it is too old, and others at its address are served",
-  options,
-  async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-old-client-"));
-    t.after(() => rmSync(folder, { recursive: true }));
-    const old = useRelease(FIRST_RELEASE, folder);
-    await using cluster = await startTestCluster();
-    for (const args of [
-      ["kv", "get", "key"],
-      ["kv", "put", "key", "old"],
-      ["lock", "run", "job", "--", "echo", "ran"],
-    ]) {
-      const { code, stdout, stderr } = await quorate(args, { QUORATE_ENDPOINTS: cluster.endpoints.join(",") }, old.bin);
-      assert.match(stderr, /is too old for this cluster/u);
-      assert.deepEqual([code, stdout], [1, ""]);
-      await using client = connect(cluster.endpoints);
-      assert.equal((await client.kv.put("key", "new", { previous: true })).previous?.text ?? "new", "new");
-    }
-  },
-);
 
 /** Changes its state in place, refuses commands by a check, and returns large results: only the first release allows all that. */
 const ledger = () => ({

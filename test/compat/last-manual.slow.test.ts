@@ -1,6 +1,75 @@
-import { findPagesOfDocsTests, testManual } from "./manuals/test-manual.ts";
-import { RELEASES, withoutHistory } from "./releases.ts";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { IS_ABRIDGED } from "../abridged.ts";
+import { EXPECTATIONS } from "./manuals/expectations.ts";
+import { identify, type Program, readPrograms } from "./manuals/programs.ts";
+import { Project } from "./manuals/project.ts";
+import { LAST_RELEASE, withoutHistory } from "./releases.ts";
 
-const LAST = RELEASES.at(-1)!;
+/**
+ * `test/docs` runs all examples on these pages of this checkout, and checks what they print. The examples of a line
+ * depend on what the others of that line store, and on nothing else.
+ */
+const PAGES_OF_DOCS_TESTS = [
+  ["guide/applications", "guide/deploys", "guide/effects", "guide/queues", "guide/tables", "guide/transactions"],
+  ["guide/changing-your-machine"],
+  ["guide/client", "guide/keys", "guide/locks", "reference/locks"],
+  ["guide/databases"],
+  ["guide/embedding"],
+  ["guide/keyspaces"],
+  ["guide/large-states", "reference/hand-written-machines", "reference/persistent-map"],
+  ["guide/leader-election"],
+  ["guide/live-config"],
+  ["guide/local-reads"],
+  ["guide/logs", "guide/stores"],
+  ["guide/processes"],
+  ["guide/rate-limiter"],
+  ["guide/service-discovery"],
+  ["guide/simulate"],
+  ["guide/simulated-files"],
+  ["guide/sqlite", "reference/sqlite"],
+  ["guide/sqlite-backups"],
+  ["guide/sqlite-orms"],
+  ["guide/testing-your-machine"],
+  ["guide/web-services"],
+  ["guide/your-own-machine"],
+  ["low-level/dates-and-effects"],
+  ["low-level/job-queue"],
+  ["low-level/keyed"],
+  ["low-level/once-per"],
+  ["low-level/own-transport-and-storage"],
+  ["low-level/paxos-engine"],
+  ["low-level/transactions"],
+  ["operating/application"],
+];
 
-testManual(LAST, withoutHistory(LAST) ? [] : findPagesOfDocsTests(LAST));
+function pageOf({ name }: Program): string {
+  return name.split(" ")[0]!;
+}
+
+/** Returns the pages of the last release whose examples `test/docs` runs, because they have not changed since. */
+function findPagesOfDocsTests(released: readonly Program[]): readonly string[] {
+  const present = readPrograms(null);
+  const examplesOn = (page: string, programs: readonly Program[]): string =>
+    JSON.stringify(programs.filter((each) => pageOf(each) === page).map((each) => [identify(each), each.prints]));
+  const isUnchanged = (page: string): boolean => examplesOn(page, released) === examplesOn(page, present);
+  return PAGES_OF_DOCS_TESTS.filter((pages) => pages.every(isUnchanged)).flat();
+}
+
+test(
+  `the examples in the manual of ${LAST_RELEASE} work with this release`,
+  { skip: withoutHistory(LAST_RELEASE) },
+  async (t) => {
+    const programs = readPrograms(LAST_RELEASE);
+    const skippedPages = IS_ABRIDGED ? findPagesOfDocsTests(programs) : [];
+    const named = Object.keys(EXPECTATIONS).map(
+      (name) => programs.find((program) => program.name === name) ?? assert.fail(`there is no example ${name}`),
+    );
+    const project = new Project(t, programs);
+    for (const program of new Set([...named, ...programs])) {
+      const expected = EXPECTATIONS[program.name] ?? {};
+      if (skippedPages.includes(pageOf(program)) || (IS_ABRIDGED && expected.isLong)) continue;
+      await t.test(program.name, { skip: expected.skip ?? false }, () => project.check(program, expected));
+    }
+  },
+);

@@ -11,12 +11,10 @@ const OPTIONS = { timeoutMs: 60_000 };
 
 type Service = "keys" | "locks" | "account" | "rooms" | "jobs" | "transactions";
 
-/** What the clients of all releases have in common. */
+/** What the clients of both releases have in common. */
 export class Shared {
   lastToken = 0;
   holders = 0;
-  /** Whether all nodes have keyspaces and transactions from the start. */
-  hasTransactions = false;
   readonly balances: number[] = [];
 }
 
@@ -144,7 +142,6 @@ export class Load {
   }
 
   async #transact(round: number): Promise<void> {
-    if (!this.#shared.hasTransactions) return;
     const [keyspace, room] = [this.client.keyspace(this.#name), this.#room(ROOMS)];
     const { increment } = this.#library.operation;
     const { results } = await this.client.atomic().do(keyspace, increment("count")).call(room, {}).commit(OPTIONS);

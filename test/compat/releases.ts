@@ -27,6 +27,7 @@ export const FIFTH_RELEASE = "76aa5958";
 export const SIXTH_RELEASE = "0c18ab4f";
 export const SEVENTH_RELEASE = "0c4bb7a6";
 export const EIGHTH_RELEASE = "f177962b";
+export const NINTH_RELEASE = "5daff65a";
 export const RELEASES: readonly Commit[] = [
   FIRST_RELEASE,
   SECOND_RELEASE,
@@ -36,7 +37,11 @@ export const RELEASES: readonly Commit[] = [
   SIXTH_RELEASE,
   SEVENTH_RELEASE,
   EIGHTH_RELEASE,
+  NINTH_RELEASE,
 ];
+
+/** Its nodes, clients, commands and manual must work with this checkout. Of the others, only the data must. */
+export const LAST_RELEASE: Commit = RELEASES.at(-1)!;
 
 /** How each release is built after `npm ci`, and where its package is then. */
 const BUILDS = {
@@ -48,6 +53,7 @@ const BUILDS = {
   [SIXTH_RELEASE]: { script: "dist", package: "." },
   [SEVENTH_RELEASE]: { script: "dist", package: "." },
   [EIGHTH_RELEASE]: { script: "dist", package: "." },
+  [NINTH_RELEASE]: { script: "dist", package: "." },
 };
 
 export type Commit = keyof typeof BUILDS;
@@ -55,9 +61,6 @@ export type Commit = keyof typeof BUILDS;
 export function isSince(first: Commit, commit: Commit): boolean {
   return RELEASES.indexOf(commit) >= RELEASES.indexOf(first);
 }
-
-/** The releases whose code runs in every CI run. The others are built only before a release. */
-export const RECENT_RELEASES: readonly Commit[] = RELEASES.filter((commit) => isSince(SEVENTH_RELEASE, commit));
 
 /** A release, or the code of this checkout. */
 export interface Release {
@@ -110,14 +113,9 @@ function npm(cwd: string, ...args: readonly string[]): void {
   assert.equal(status, 0, `npm ${args.join(" ")}\n${stdout}${stderr}`);
 }
 
-/** Returns the folder of the package `quorate` of a built release. */
-export function packageOf(commit: Commit): string {
-  return join(buildRelease(commit), BUILDS[commit].package);
-}
-
 /** Makes the empty folder `project` a project that depends on a release. */
 export function useRelease(commit: Commit, project: string): Release {
-  const folder = packageOf(commit);
+  const folder = join(buildRelease(commit), BUILDS[commit].package);
   mkdirSync(join(project, "node_modules"), { recursive: true });
   symlinkSync(folder, join(project, "node_modules/quorate"));
   const machines = join(project, "machines.mjs");

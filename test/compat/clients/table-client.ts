@@ -93,36 +93,3 @@ export class TableClient {
     return answers;
   }
 }
-
-/** Turns each command into one that 0.3.0 has. */
-export class BasicTableClient extends TableClient {
-  /** All have the same indexes, because a transaction of 0.3.0 could build none. */
-  override definitionOf(name: string, release: number) {
-    return { ...TABLES[name][1], record: release < 2 ? TABLES[name][release].record : CONVERTING };
-  }
-
-  override adapt([method, first, ...rest], isInTransaction: boolean) {
-    // Only the transaction that stores a number can tell that it is not a key.
-    if (method === "nextNumber") return isInTransaction ? [[method], ["put", { id: 2 }]] : [];
-    if (method === "insert")
-      return [
-        ["get", first.id],
-        ["put", first],
-      ];
-    if (method === "update")
-      return [
-        ["get", String(first)],
-        ["delete", String(first)],
-      ];
-    if (["first", "pages", "iterate", "countAll"].includes(method))
-      return [
-        ["count", ["size", "0"]],
-        ["list", {}, Infinity],
-      ];
-    return [[method, first, ...rest]];
-  }
-
-  override async dropIndex() {}
-
-  override async deleteTenant() {}
-}

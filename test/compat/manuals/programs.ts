@@ -1,4 +1,4 @@
-/** Reads the examples of a release's manual from the git history: all blocks marked `ts` or `js`. */
+/** Reads the examples of a manual from the git history: all blocks marked `ts` or `js`. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -41,6 +41,11 @@ export function readPrograms(commit: string | null): readonly Program[] {
   const blocksOfModule = (file: string) => pages.find(({ path }) => basename(path) === PAGES_OF_MODULES[file])?.blocks;
   return pages.flatMap(({ path, text, blocks }): readonly Program[] => {
     const page = path.replace(/^docs\/|\.md$/gu, "");
+    if (page.startsWith("reference/api/")) {
+      // The other blocks are signatures.
+      const examples = blocks.filter((block) => block.startsWith("import "));
+      return examples.map((source, index) => ({ name: `${page} ${index}`, source, modules: {} }));
+    }
     if (JOINED_PAGES.test(path)) {
       // `test/docs/fencing.release.test.ts` runs the example that needs PostgreSQL.
       const source = blocks.filter((block) => !block.includes("db.query")).join("\n");

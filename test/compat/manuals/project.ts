@@ -12,9 +12,11 @@ import { V8_FLAGS } from "../../v8-flags.ts";
 import type { Expectation } from "./expectations.ts";
 import { type Program, toJavaScript } from "./programs.ts";
 
-/** The reference calls this machine without saying how it gets onto the nodes. */
+/** The reference calls these machines without saying how they get onto the nodes. */
 const VISITS = `import { fromReducer, keyed } from "quorate";
 export const visits = keyed(fromReducer({ name: "visits", version: 1, initial: 0, apply: (sum, add) => [sum + add, sum + add] }));`;
+const STOCK = `import { fromReducer } from "quorate";
+export const stock = fromReducer({ name: "stock", version: 1, initial: 0, apply: (count) => [count, null], query: (count, wanted) => count >= wanted });`;
 
 interface Access {
   readonly endpoints: readonly string[];
@@ -34,10 +36,10 @@ export class Project {
     this.#bed = new Testbed(scope);
     mkdirSync(this.#pathOf("node_modules"));
     symlinkSync(ROOT, this.#pathOf("node_modules/quorate"));
-    for (const library of ["node_modules/fast-check", "node_modules/drizzle-orm", "node_modules/kysely"])
-      symlinkSync(join(ROOT, library), this.#pathOf(library));
+    for (const library of ["fast-check", "drizzle-orm", "kysely", "pg"])
+      symlinkSync(join(ROOT, "node_modules", library), this.#pathOf(`node_modules/${library}`));
     const ofClients = programs.filter(({ source }) => !/createNode|processes:|quorate\/paxos/u.test(source));
-    this.#modules = Object.assign({ visits: VISITS }, ...ofClients.map(({ modules }) => modules));
+    this.#modules = Object.assign({ visits: VISITS, stock: STOCK }, ...ofClients.map(({ modules }) => modules));
     this.#write(this.#modules);
   }
 

@@ -8,7 +8,7 @@ import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import { type Commit, isSince, PRESENT, type Release, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
+import { LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
 
 const CHECKPOINT_ENTRIES = 20;
 /** The logs keep few entries, so the releases exchange snapshots. */
@@ -112,60 +112,56 @@ async function describeData(nodes: Processes, folder: string): Promise<object[]>
     });
 }
 
-/** Each release has a file of its own, because one upgrade takes a minute. */
-export function testRollingUpgrade(commit: Commit): void {
-  test(
-    `a cluster of ${commit} is upgraded node by node while old and new clients use it, and no call fails`,
-    { skip: withoutHistory(commit) },
-    async (t) => {
-      const folder = mkdtempSync(join(tmpdir(), "quorate-rolling-"));
-      const old = useRelease(commit, join(folder, "project"));
-      const nodes = new Processes(folder, await freePorts(3), FLAGS);
-      const upgrade = new Upgrade(nodes);
-      const { loads } = upgrade;
-      t.after(async () => {
-        await Promise.allSettled(loads.map(({ client }) => client.close()));
-        await nodes.killAll();
-        rmSync(folder, { recursive: true });
-      });
-      await Promise.all([1, 2, 3].map((id) => nodes.start(id, old)));
-      const shared = new Shared();
-      shared.hasTransactions = isSince(THIRD_RELEASE, commit);
-      loads.push(await Load.start("old", old, nodes.endpoints, shared));
-      loads.push(await Load.start("new", PRESENT, nodes.endpoints, shared));
-      await Promise.race([upgrade.roll(old), nodes.crashed, ...loads.map(({ ended }) => ended)]);
-      await Promise.all(loads.map((load) => load.stop()));
+test(
+  `a cluster of ${LAST_RELEASE} is upgraded node by node while old and new clients use it, and no call fails`,
+  { skip: withoutHistory(LAST_RELEASE) },
+  async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-rolling-"));
+    const old = useRelease(LAST_RELEASE, join(folder, "project"));
+    const nodes = new Processes(folder, await freePorts(3), FLAGS);
+    const upgrade = new Upgrade(nodes);
+    const { loads } = upgrade;
+    t.after(async () => {
+      await Promise.allSettled(loads.map(({ client }) => client.close()));
+      await nodes.killAll();
+      rmSync(folder, { recursive: true });
+    });
+    await Promise.all([1, 2, 3].map((id) => nodes.start(id, old)));
+    const shared = new Shared();
+    loads.push(await Load.start("old", old, nodes.endpoints, shared));
+    loads.push(await Load.start("new", PRESENT, nodes.endpoints, shared));
+    await Promise.race([upgrade.roll(old), nodes.crashed, ...loads.map(({ ended }) => ended)]);
+    await Promise.all(loads.map((load) => load.stop()));
 
-      const balances = shared.balances.sort((one, other) => one - other);
-      assert.deepEqual(
-        balances,
-        balances.map((_, index) => index + 1),
-      );
-      assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
+    const balances = shared.balances.sort((one, other) => one - other);
+    assert.deepEqual(
+      balances,
+      balances.map((_, index) => index + 1),
+    );
+    assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
 
-      await t.test("the commands of the old release work with the new nodes", async () => {
-        await nodes.run(old, "kv", "put", "greeting", "Grüße");
-        assert.equal(await nodes.run(old, "kv", "get", "greeting"), "Grüße\n");
-        assert.equal(await nodes.run(old, "lock", "run", "job", "--quiet", "--", "echo", "ran"), "ran\n");
-        assert.equal(JSON.parse(await nodes.run(old, "status", "--json")).length, 3);
-        for (const topic of ["member", "node", "group", "session", "lock"]) await nodes.run(old, topic, "list");
-        await nodes.run(old, "snapshot", "save", join(folder, "backup.snap"));
-      });
+    await t.test("the commands of the old release work with the new nodes", async () => {
+      await nodes.run(old, "kv", "put", "greeting", "Grüße");
+      assert.equal(await nodes.run(old, "kv", "get", "greeting"), "Grüße\n");
+      assert.equal(await nodes.run(old, "lock", "run", "job", "--quiet", "--", "echo", "ran"), "ran\n");
+      assert.equal(JSON.parse(await nodes.run(old, "status", "--json")).length, 3);
+      for (const topic of ["member", "node", "group", "session", "lock"]) await nodes.run(old, topic, "list");
+      await nodes.run(old, "snapshot", "save", join(folder, "backup.snap"));
+    });
 
-      await t.test("all acknowledged writes are there after all nodes have crashed", async () => {
-        await nodes.killAll();
-        await Promise.all([1, 2, 3].map((id) => nodes.start(id, PRESENT)));
-        await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
-      });
+    await t.test("all acknowledged writes are there after all nodes have crashed", async () => {
+      await nodes.killAll();
+      await Promise.all([1, 2, 3].map((id) => nodes.start(id, PRESENT)));
+      await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
+    });
 
-      await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
-        await nodes.stop(1, "SIGTERM");
-        const data = join(folder, "1");
-        assert.ok(existsSync(join(data, "snapshot/shared.space")), "no snapshot has format 2");
-        const before = await describeData(nodes, data);
-        await assert.rejects(nodes.start(1, old), /LOG_NEWER/u);
-        assert.deepEqual(await describeData(nodes, data), before);
-      });
-    },
-  );
-}
+    await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
+      await nodes.stop(1, "SIGTERM");
+      const data = join(folder, "1");
+      assert.ok(existsSync(join(data, "snapshot/shared.space")), "no snapshot has format 2");
+      const before = await describeData(nodes, data);
+      await assert.rejects(nodes.start(1, old), /LOG_NEWER/u);
+      assert.deepEqual(await describeData(nodes, data), before);
+    });
+  },
+);

@@ -1,4 +1,0 @@
-import { FOURTH_RELEASE } from "./releases.ts";
-import { testRollingUpgrade } from "./rolling-upgrade.ts";
-
-testRollingUpgrade(FOURTH_RELEASE);
