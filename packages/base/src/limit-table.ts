@@ -18,6 +18,8 @@ export interface Limit {
   /** Values below `floor` and above `cap` count as these. They are not refused, because some nodes work with them. */
   readonly floor?: number;
   readonly cap?: number;
+  /** Set if a guide or runbook names the limit. The others are settings for experts. */
+  readonly isCommon?: true;
   readonly meaning: string;
 }
 
@@ -77,13 +79,13 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "Groups take a checkpoint early if the next start would need longer than this to apply their entries." },
     checkpointRetryMs: { default: 1_000, unit: "ms",
       meaning: "The delay before retrying a checkpoint that failed on a full disk." },
-    closeMsMax: { default: 5_000, unit: "ms",
+    closeMsMax: { default: 5_000, unit: "ms", isCommon: true,
       meaning: "How long the checkpoints of a stopping node may take; with 0, the next start replays the log." },
     heldForMs: { default: 5_000, unit: "ms",
       meaning: "How long the log keeps the entries that a lagging peer needs, counted from the peer's last request." },
     heldEntriesMax: { default: 1_000_000, unit: "entries",
       meaning: "How many entries older than the checkpoint are kept for lagging peers; a peer that needs older ones gets a snapshot." },
-    logBytesMax: { default: GIB, unit: "bytes",
+    logBytesMax: { default: GIB, unit: "bytes", isCommon: true,
       meaning: "The target size of the write-ahead log. Once the log exceeds both this and the total size of the snapshots, the groups that need its oldest segment take a checkpoint to free it." },
     heldLogBytesMax: { default: GIB, unit: "bytes",
       meaning: "How far the log may exceed `logBytesMax` to keep entries for lagging peers." },
@@ -104,7 +106,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "How much of the disk a power cut can destroy around a write. Above 512, each write to the log takes whole blocks of 4 KiB, and a segment at least 64 KiB. Set 512 only for disks with such sectors, or with power-loss protection." },
     sealMs: { default: 200, unit: "ms",
       meaning: "An idle log is sealed after this time, so that damage to its last records cannot pass for a torn write." },
-    cacheBytesMax: { default: 32 * MIB, unit: "bytes",
+    cacheBytesMax: { default: 32 * MIB, unit: "bytes", isCommon: true,
       meaning: "The memory of the entries that are cached for lagging peers, with 500 bytes of overhead for each; by default, at most 1/32 of `memoryBytesMax`." },
     recycledMax: { default: 4, unit: "segments",
       meaning: "How many unused segments are kept for reuse, besides the two spare ones." },
@@ -112,7 +114,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "While records of more than this size wait for the disk, the node neither proposes nor accepts entries." },
     fullRetryMs: { default: 500, unit: "ms", floor: 1,
       meaning: "The pause before the log tries a full disk again." },
-    readRetryMs: { default: 10_000, unit: "ms",
+    readRetryMs: { default: 10_000, unit: "ms", isCommon: true,
       meaning: "How long a block of the log must be unreadable before a starting node treats it as damaged." },
     liveFractionMax: { default: 0.25, unit: "fraction",
       meaning: "If at most this part of the oldest segment is needed, the log copies that part and frees the segment." },
@@ -130,9 +132,9 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "A snapshot transfer stops after this long without progress, and resumes when the snapshot is offered again." },
   },
   ranges: {
-    splitBytes: { default: 256 * MIB, unit: "bytes",
+    splitBytes: { default: 256 * MIB, unit: "bytes", isCommon: true,
       meaning: "A group is split once its data exceeds this size, or a quarter of it if two or more nodes have hardly any data." },
-    splitLateBytes: { default: 0, unit: "bytes",
+    splitLateBytes: { default: 0, unit: "bytes", isCommon: true,
       meaning: "The size at which a group is split while the cluster has only enough nodes for one group, so that a split would relieve no node. It applies only if it exceeds `splitBytes`. Unless `splitBytes` is set, the default is a quarter of the memory limit, and at most 2 GiB." },
     splitBusyPercent: { default: 70, unit: "percent",
       meaning: "The busiest group of a node is split if the node is busier than this for `splitAfterMs`." },
@@ -144,11 +146,11 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "Two groups are merged only if they are smaller than this." },
     mergeCommandsPerSecond: { default: 100, unit: "commands/s",
       meaning: "Two groups are merged only if their throughput is below this." },
-    mergeAfterMs: { default: 600_000, unit: "ms",
+    mergeAfterMs: { default: 600_000, unit: "ms", isCommon: true,
       meaning: "How long groups must be small and quiet before a merge, and how long new nodes must stay before the fullest ones give them keys." },
-    moveRetryMs: { default: 60_000, unit: "ms",
+    moveRetryMs: { default: 60_000, unit: "ms", isCommon: true,
       meaning: "A range move is abandoned after this long without progress. The planner then leaves its source group alone for the same time." },
-    moveRestPercent: { default: 50, unit: "percent",
+    moveRestPercent: { default: 50, unit: "percent", isCommon: true,
       meaning: "Throttles range moves while clients write: after each slice, a move pauses for this percentage of the time that the slice took." },
     rangeRoundMs: { default: 5_000, unit: "ms",
       meaning: "The interval at which splits and merges are planned." },
@@ -160,15 +162,15 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "The maximum total size of the unanswered requests of one connection; a larger request is admitted alone." },
   },
   memory: {
-    memoryBytesMax: { default: 0, unit: "bytes",
+    memoryBytesMax: { default: 0, unit: "bytes", isCommon: true,
       meaning: "How much memory a node may use for its heap and buffers. With 0, the limit is the maximum heap size. Below about 32 MB, a node only serves reads." },
   },
   runners: {
-    methodMsMax: { default: 5_000, unit: "ms", min: 100,
+    methodMsMax: { default: 5_000, unit: "ms", min: 100, isCommon: true,
       meaning: "The CPU time after which a method, query or timer of a deployed room is stopped." },
-    runnerBytesMax: { default: 512 * MIB, unit: "bytes", min: 128 * MIB,
+    runnerBytesMax: { default: 512 * MIB, unit: "bytes", min: 128 * MIB, isCommon: true,
       meaning: "The memory limit of a runner, the process that runs deployed code; the call that exceeds it is stopped." },
-    roomBytesMax: { default: 32 * MIB, unit: "bytes", min: 1_024,
+    roomBytesMax: { default: 32 * MIB, unit: "bytes", min: 1_024, isCommon: true,
       meaning: "The maximum estimated size of a deployed room's state; a larger room can be read and changed, but cannot grow." },
   },
 };
