@@ -34,7 +34,7 @@ export interface Deploy {
 }
 
 interface SentDeploy extends Deploy {
-  /** Set for a bundle with `RUNNER_MARK`. Earlier releases refuse the field. */
+  /** Set for a bundle with `RUNNER_MARK`. A log refuses the field before its version 6. */
   readonly needsRunner?: boolean | undefined;
 }
 

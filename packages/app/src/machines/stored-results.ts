@@ -11,7 +11,7 @@
  * - The rows have the position of their room, so the same group owns them. They outlast a deletion of the room.
  * - A pin row expires after all overflow rows of its room.
  * - A failed call stores nothing, and no result is evicted before its time.
- * - A row has the shape of a room without a timer, so that earlier releases can store and list it.
+ * - A row has the shape of a room without a timer, so snapshots and moves treat it like a room.
  */
 import { checkBytes, checkText, checkTuple, crc32c, encodeCbor, isObject, xxh32 } from "@quorate/base";
 import { KEY_LENGTH_MAX, keyBeside, refuse, SEALED_STATES, type SideRow } from "@quorate/machine";

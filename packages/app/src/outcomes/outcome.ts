@@ -96,7 +96,7 @@ export function commandOf(key: string, outcome: Uint8Array): Uint8Array {
 const checksums = new WeakMap<StoredRoom, number>();
 
 /**
- * Identifies a state of a room: by its stamp, or by 0 if it is absent. An import or an earlier release leaves no stamp, so
+ * Identifies a state of a room: by its stamp, or by 0 if it is absent. An import or an entry of an old log leaves no stamp, so
  * such a room gets a negative checksum of 52 bits.
  */
 export function baseOf(room: StampedRoom | null): number {

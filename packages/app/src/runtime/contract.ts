@@ -49,7 +49,7 @@ export interface RoomHost {
 /** A loaded bundle. Null stands for a room that is not stored, and undefined deletes one. */
 export interface AppCode {
   readonly manifest: Manifest;
-  /** Whether `call` accepts a state with chunked containers. Bundles of earlier releases need plain data. */
+  /** Whether `call` accepts a state with chunked containers. Stored bundles of earlier releases need plain data. */
   readonly takesChunks?: boolean;
   /** @param method - null runs the timer. */
   call(
@@ -81,7 +81,7 @@ export interface Manifest {
   readonly queues: readonly string[];
 }
 
-/** Only tools read it. Bundles of earlier releases lack the optional fields. */
+/** Only tools read it. Stored bundles of earlier releases lack the optional fields. */
 export interface TableManifest {
   readonly name: string;
   /** The fields of each index, joined by ", ". */

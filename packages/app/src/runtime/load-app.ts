@@ -41,7 +41,7 @@ export function loadApp(module: object, warn: (text: string) => void = warnInRun
   return new App([...rooms.values()], [...tables.values()], queues, new Warnings(warn));
 }
 
-/** The runners of earlier releases have only the console. */
+/** Code that is loaded outside a runner, as for the replay of an old log, has only the console. */
 function warnInRunner(text: string): void {
   (ambient().warn ?? console.warn)(text);
 }

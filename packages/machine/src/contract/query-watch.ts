@@ -4,10 +4,7 @@ import { decodeCbor } from "@quorate/base";
 export interface QueryWatchRequest {
   /** The encoded query, as a read sends it. */
   readonly read: Uint8Array;
-  /**
-   * The key of the room, if the machine is keyed. All releases check a token's rights against a field of this name,
-   * so an older node may relay the request.
-   */
+  /** The key of the room, if the machine is keyed. A node checks a token's rights against the field of this name. */
   readonly prefix?: string;
 }
 

@@ -46,7 +46,7 @@ export function findUnreadiness(thrown: unknown): string | null {
 /** What a command throws if the leader has made it for another state. The log stores no result for it (deploy rule 14). */
 export const STALE: Error = /* @__PURE__ */ new Error("the room has changed while its method ran");
 
-/** The text of the `OVERLOADED` refusal of a reserved key. Clients of all releases retry this code. */
+/** The text of the `OVERLOADED` refusal of a reserved key. Clients retry this code. */
 export const RESERVED_WORDS: string = REASONS["key-reserved"].words;
 /** What a query throws if it must wait. One object serves all, because the replica catches it. */
 export const KEY_RESERVED: QuorateError = /* @__PURE__ */ createKeyReserved();

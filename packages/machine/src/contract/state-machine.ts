@@ -82,7 +82,7 @@ export interface StateMachine<S extends Shape> {
    * since it cannot apply any later step. By default, the state stays as it is.
    *
    * @param input - what `upgradeInput` returned on the leader. Absent for all but the last of several
-   * versions that come into force together, and while the log has members of an older Quorate.
+   * versions that come into force together, and in the stored entries of Quorate 0.1.0.
    */
   upgrade?(at: At, input?: Uint8Array): void;
   /**

@@ -46,7 +46,7 @@ export interface ComposeOptions {
    */
   readonly skippedRequests?: readonly RequestId[];
   /**
-   * Names of machines that must not be added to this log. If an earlier release has added them,
+   * Names of machines that must not be added to this log. If a stored log has them already,
    * they stay. The default is none.
    */
   readonly onlyIfPresent?: readonly string[];

@@ -57,7 +57,7 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
   return applyCommand(step, active, request, command);
 }
 
-/** Frees the results of these sessions. Older logs also end them at once, although their clients may rely on their leases. */
+/** Frees the results of these sessions. Stored entries of old logs also end them at once, despite their leases. */
 function evict(step: Step, ids: readonly number[]): void {
   const { table, rules } = step.machines;
   if (ids.length === 0) return;

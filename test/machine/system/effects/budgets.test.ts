@@ -124,12 +124,10 @@ test("rule 52: effects that have filled their exchange find space for the next h
   assert.deepEqual(maySend(), [false, false, false, false, false]);
 });
 
-test("version 1 stores no exchange, and no version lists one, because older releases cannot decode it", () => {
+test("version 1 stores no exchange", () => {
   const [plain, old, present] = [start(1), start(1), start(2)];
   plain.add(1, () => effectOf("a", "b"));
   for (const { during, add } of [old, present]) during(undefined, () => add(1, () => effectOf("a", "b")));
   assert.deepEqual(old.image(), plain.image());
   assert.notDeepEqual(present.image(), plain.image());
-  const list = { kind: "list", after: 0, onlyFailed: false } as const;
-  assert.deepEqual(present.machine.query(list, {} as never), plain.machine.query(list, {} as never));
 });

@@ -113,7 +113,7 @@ export interface FullKeyedShape<State, Command, Result, Query, Answer> extends O
     | KeyedPeekQuery<Query>
     | KeyedPageQuery<Query>
     | ((KeyedAskQuery<Query> | KeyedPeekQuery<Query>) & { readonly ignoresTimer: true })
-    /** Older releases ignore `piece`, and so refuse the query as too large again. */
+    /** Asks for one piece of an answer that is too large. */
     | ((KeyedAskQuery<Query> | KeyedPeekQuery<Query> | KeyedPageQuery<Query>) & { readonly piece: PieceRequest })
     /** For the live page: the changes since a revision, and the sizes of some keys after `after`. */
     | { readonly kind: "ranking"; readonly after: string; readonly afterRevision: number };

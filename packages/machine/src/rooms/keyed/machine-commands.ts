@@ -32,7 +32,7 @@ function kindOf(given: unknown): Kind {
   return "convert";
 }
 
-/** Earlier releases take a command that also has `convert` for that kind. */
+/** In stored entries, a command that also has `convert` is of that kind. */
 export function isRestart(command: unknown): command is RestartTimers {
   return typeof command === "object" && command !== null && "restartTimers" in command && !("convert" in command);
 }

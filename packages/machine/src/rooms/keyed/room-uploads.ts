@@ -4,7 +4,7 @@ import { checkRoomEdit, type RoomEdit, type RoomEditResult, type RoomRecord } fr
 
 /**
  * A {@link RoomEdit} whose state is too large for one command. Its record has the piece of the state at
- * `offset`. The last piece replaces the room. Older releases refuse it, because it has no `replaceRoom`.
+ * `offset`. The last piece replaces the room.
  */
 export interface RoomUpload {
   readonly uploadRoom: string;
@@ -53,7 +53,7 @@ export function checkRoomUpload(upload: RoomUpload): RoomUpload {
 
 export function isOutcomePiece(command: unknown): command is OutcomePiece {
   if (typeof command !== "object" || command === null || !("outcomePiece" in command)) return false;
-  // Earlier releases take a command with further fields for another kind.
+  // In stored entries, a command with further fields is of another kind.
   return Object.keys(command).length === 2 && "bytes" in command;
 }
 

@@ -9,7 +9,7 @@ export interface CommandCodec<Command> extends Codec<Command> {
 const NONE = /* @__PURE__ */ Symbol("no command");
 
 /**
- * An older release refuses a command with a `PersistentMap`, so all replicas must, until the log knows maps. The bytes
+ * Until the log knows maps, a command with a `PersistentMap` is refused, and stored entries replay so. The bytes
  * decide this, and not the decoded command, because `check` may drop a map.
  */
 export function createCommandCodec<Command>(check: Check<Command>): CommandCodec<Command> {

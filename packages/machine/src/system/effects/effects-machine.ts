@@ -358,10 +358,9 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
     return { load: budgets.loadOf(channel), exchangeSize: budgets.exchangeSize(exchange?.origin ?? channel.from) };
   }
 
-  /** Leaves out the exchanges, which clients of older releases cannot decode. */
   *#list(after: number, onlyFailed: boolean): Generator<PendingEffect> {
     for (const effect of this.#outbox.values())
-      if (effect.id > after && (effect.failures > 0 || !onlyFailed)) yield { ...effect, exchange: undefined };
+      if (effect.id > after && (effect.failures > 0 || !onlyFailed)) yield effect;
   }
 }
 

@@ -76,7 +76,7 @@ export class Claims {
 
   /**
    * Returns whether a plain call may run. If not, it gets a claim behind those that it has met, for the
-   * next call of its session to the same key. So clients of all releases get their turn.
+   * next call of its session to the same key. So a client that only retries gets its turn.
    */
   admitCall(session: number, accesses: readonly MachineAccess[], isReserved: boolean, logTimeMs: number): boolean {
     this.#ofLastCall = this.#index.get(idOfCall(session, accesses));
