@@ -135,6 +135,6 @@ test("a crash at any step of a load leaves the old database or the new one", NEE
     syncBuiltinESMExports();
   }
   crash();
-  const found = crashes.map(open).map((store) => `${store.position} has ${store.ids()}`);
+  const found = crashes.map(open).map((store) => `${store.position} has ${store.ids().join()}`);
   assert.deepEqual(found, ["1@1 has 1", "1@1 has 1", "2@2 has 2", "2@2 has 2"]);
 });
