@@ -6,8 +6,7 @@
  * - ES modules without imports for browsers: the client library, its part for keys and locks, and the Paxos engine.
  * - The live page of a node, as one HTML file.
  * - The module that becomes a part of each deployed application, and the program that runs one.
- * - The type declarations that `tsc -b` made, for every module that an entry needs. Imports between
- *   packages become relative paths.
+ * - The type declarations.
  *
  * The entries are the `exports` of package.json.
  */
@@ -23,17 +22,17 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type BuildOptions, transform } from "esbuild";
 import { buildAppRuntime } from "./app-runtime.ts";
 import { buildBrowserModule } from "./browser-module.ts";
+import { bundleDeclarations } from "./declarations.ts";
 import { LOADER, LOADER_FILE, withLoader } from "./external-modules.ts";
 import { FOR_BROWSERS } from "./for-browsers.ts";
 import { linkChunks } from "./link-chunks.ts";
 import { buildPage } from "./page.ts";
 import { buildRunner } from "./runner.ts";
-import { copyOf, declarationsOf, specifierOf } from "./paths.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
@@ -42,10 +41,6 @@ interface Manifest {
   readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
   readonly dependencies?: Readonly<Record<string, string>>;
   readonly peerDependencies?: Readonly<Record<string, string>>;
-}
-
-function manifestOf(folder: string): Manifest {
-  return JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8")) as Manifest;
 }
 
 /**
@@ -76,7 +71,7 @@ function removeOldFiles(startedMs: number): void {
   }
 }
 
-const product = manifestOf(".");
+const product = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as Manifest;
 
 /** Name of each entry in `dist/`, and its source. */
 const entries = new Map<string, string>();
@@ -139,37 +134,6 @@ async function buildForBrowsers(name: string, source: string): Promise<void> {
   write(join(dist, `${name}.mjs`), outputFiles[0]!.text);
 }
 
-/**
- * Returns the path of the declarations of a module that the declarations at `from` import as
- * `specifier`. Returns null if the module belongs to a library.
- */
-function resolveImport(from: string, specifier: string): string | null {
-  if (specifier.startsWith(".")) return resolve(dirname(from), specifier.replace(/\.[jt]s$/u, ".d.ts"));
-  const [, folder, entry] = /^@quorate\/([^/]+)(.*)$/u.exec(specifier) ?? [];
-  if (folder === undefined) return null;
-  const place = folder === "sim" ? "sim" : `packages/${folder}`;
-  const target = manifestOf(place).exports[`.${entry}`] as Readonly<Record<string, string>>;
-  return join(root, place, target["types"]!);
-}
-
-const copied = new Set<string>();
-
-/** Copies a declaration file and all that it imports. Returns the path of the copy. */
-function copyDeclarations(file: string): string {
-  const copy = copyOf(root, file);
-  if (copied.has(copy)) return copy;
-  copied.add(copy);
-  const text = readFileSync(file, "utf8").replace(
-    /(from |import\()"([^"]+)"/gu,
-    (whole, before: string, name: string) => {
-      const target = resolveImport(file, name);
-      return target === null ? whole : `${before}"${specifierOf(copy, copyDeclarations(target))}"`;
-    },
-  );
-  write(copy, text);
-  return copy;
-}
-
 const startedMs = Date.now();
 await buildForNode();
 await buildBrowserModule();
@@ -178,9 +142,5 @@ await buildForBrowsers("paxos", entries.get("paxos")!);
 await buildPage();
 write(join(dist, "app-runtime.js"), await buildAppRuntime());
 write(join(dist, "runner/main.js"), await buildRunner());
-for (const [name, source] of entries) {
-  const entry = join(dist, `${name}.d.ts`);
-  const [openingComment = ""] = /^\/\*\*.*?\*\/\s+/su.exec(readFileSync(source, "utf8")) ?? [];
-  write(entry, `${openingComment}export * from "${specifierOf(entry, copyDeclarations(declarationsOf(source)))}";\n`);
-}
+for (const [file, text] of await bundleDeclarations(entries)) write(join(dist, file), text);
 removeOldFiles(startedMs);

@@ -21,7 +21,7 @@ type Sections = ReadonlyMap<Symbol, Section>;
 /** Returns links to the sections of these types. */
 type Links = (types: readonly Symbol[]) => readonly string[];
 
-/** Returns the text of each page by its path in the repository. It reads `dist`. */
+/** Returns the text of each page by its path in the repository. It needs a build. */
 export async function apiPages(root: string): Promise<ReadonlyMap<string, string>> {
   const reader = new ApiReader(root);
   try {
@@ -120,7 +120,7 @@ function indexPage(reader: ApiReader, sections: Sections): string {
 \`q\` is the connection that ${linkTo("api/connection.md", "connect")} returns. A name that ends with \`?\` is optional.
 See also the [error codes](errors.md), the [limits](limits.md) of a node, and the [faults](faults.md) of the simulator.
 
-Low-level exports are listed by name only, and deprecated ones not at all. Your editor shows their comments, and those of the
+Low-level exports are listed by name only. Your editor shows their comments, and those of the
 entry points for building your own node, such as \`quorate/paxos\`. [The architecture](../../ARCHITECTURE.md) lists their packages.`;
   return `${paragraphs("# API", NOTICE, opening, ...parts)}\n`;
 }

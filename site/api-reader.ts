@@ -1,8 +1,10 @@
-/** Reads the declarations in `dist` with the compiler of the build. Types and signatures keep the form in which they were written. */
+/** Reads the declarations that `tsc -b` has made, in which types and signatures keep the form in which they were written. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Node, SyntaxKind } from "typescript/unstable/ast";
 import * as is from "typescript/unstable/ast/is";
 import { API, type Checker, SignatureKind, type Symbol, SymbolFlags } from "typescript/unstable/sync";
+import { declarationsOf } from "../release/paths.ts";
 
 /** One declaration, or one overload. */
 export interface Declaration {
@@ -30,6 +32,10 @@ export interface Item {
   readonly members: readonly Member[];
 }
 
+interface Manifest {
+  readonly exports: Readonly<Record<string, { readonly "quorate-source": string }>>;
+}
+
 /** Runs the compiler as a child process, until `close`. */
 export class ApiReader {
   readonly #root: string;
@@ -51,11 +57,13 @@ export class ApiReader {
     this.#api.close();
   }
 
-  /** Returns the exports of an entry point, without the deprecated ones. */
+  /** Returns the exports of an entry point, without the hidden ones. */
   exportsOf(entryPoint: string): ReadonlyMap<string, Symbol> {
     const known = this.#exports.get(entryPoint);
     if (known !== undefined) return known;
-    const file = join(this.#root, "dist", `${entryPoint.replace(/^quorate\/?/u, "") || "index"}.d.ts`);
+    const manifest = JSON.parse(readFileSync(join(this.#root, "package.json"), "utf8")) as Manifest;
+    const source = manifest.exports[entryPoint.replace("quorate", ".")]!["quorate-source"];
+    const file = declarationsOf(join(this.#root, source));
     const exported = this.#checker.getExportsOfModule(this.#checker.getSymbolAtLocation(this.#sourceOf(file))!);
     const current = exported.filter((each) => !isHidden(each) && !isHidden(this.#target(each)));
     const exports = new Map(current.map((each) => [each.name, this.#target(each)]));
@@ -158,7 +166,7 @@ function commentOf(node: Node): string {
 
 function isShown(node: Node): boolean {
   const commented = is.isVariableDeclaration(node) ? node.parent.parent : node;
-  return !/@deprecated|@hidden/u.test(commentOf(commented)) && !/^(?:private |protected |#)/u.test(node.getText());
+  return !commentOf(commented).includes("@hidden") && !/^(?:private |protected |#)/u.test(node.getText());
 }
 
 function isHidden(symbol: Symbol): boolean {

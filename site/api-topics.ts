@@ -120,14 +120,14 @@ export const TOPICS: readonly Topic[] = [
     title: "SQLite",
     entryPoint: "quorate/sqlite",
     guide: "guide/sqlite.md",
-    names: ["replicateSqlite", "SqliteDatabase", "ReplicatedSqlite"],
+    names: ["replicateSqlite", "SqliteDatabase"],
   },
   {
     page: "sim",
     title: "The simulator",
     entryPoint: "quorate/sim",
     guide: "guide/simulate.md",
-    names: ["simulate", "SimulationOptions", "ServiceOptions", "ProcessOptions", "ClientTools", "LoadTools"],
+    names: ["simulate", "SimulationOptions", "ProcessOptions", "ClientTools", "LoadTools"],
   },
   {
     page: "suite",
@@ -168,13 +168,24 @@ export const RECEIVERS: Readonly<Record<string, string>> = {
   EmbeddedNode: "node",
   ClusterMembers: "node.members",
   TestCluster: "cluster",
-  ReplicatedSqlite: "db",
   SqliteDatabase: "db",
 };
 
-/** Low-level, opaque and legacy types that the main ones mention. They get no section, nor do the types that only they mention. */
+/** Low-level and opaque types that the main ones mention. They get no section, nor do the types that only they mention. */
 export const LEFT_OUT: ReadonlySet<string> = new Set([
   "Client",
+  "Append",
+  "CompareAndSet",
+  "ComparedNumber",
+  "CompareKey",
+  "Delete",
+  "Expected",
+  "Increment",
+  "KeyRange",
+  "KeyTuple",
+  "Put",
+  "RangeRead",
+  "KvTransaction",
   "Replica",
   "NodeLimits",
   "NodeEvent",
@@ -190,13 +201,7 @@ export const LEFT_OUT: ReadonlySet<string> = new Set([
   "QueueDefinition",
   "TableDefinition",
   "ActorDefinition",
-  "ApplicationRunOptions",
-  "SimulateOptions",
-  "SimulateResult",
-  "ApplicationOptions",
-  "DeployedOptions",
   "RunConfig",
-  "RunResult",
   "Repro",
   "Trace",
 ]);

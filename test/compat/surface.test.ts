@@ -1,11 +1,27 @@
+/** `QUORATE_REWRITE=1 npm test -- test/compat/surface.test.ts` updates the list of exported names. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, startTestCluster } from "quorate";
-import { ROOT } from "./releases.ts";
+import { exportedNames } from "../release/exported-types.ts";
+import { ROOT } from "../runner/find.ts";
 
 const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+
+test("the package exports the listed names, and no others", () => {
+  const file = join(ROOT, "test/compat/exports.txt");
+  const names = Object.entries<{ default: string }>(manifest.exports)
+    .filter(([entry]) => !entry.endsWith(".json"))
+    .flatMap(([entry, target]) =>
+      exportedNames(join(ROOT, target.default.replace(/\.js$/u, ".d.ts"))).map(
+        (name) => `quorate${entry.slice(1)} ${name}`,
+      ),
+    )
+    .sort();
+  if (process.env["QUORATE_REWRITE"] === "1") writeFileSync(file, `${names.join("\n")}\n`);
+  assert.deepEqual(names, readFileSync(file, "utf8").trimEnd().split("\n"));
+});
 
 test("a node reports the version of the package in its status and its metrics", async () => {
   await using cluster = await startTestCluster();

@@ -34,7 +34,14 @@ export const rooms: Readonly<Record<string, Room>> = {
   base: {
     folder: "packages/base",
     arrows: [],
-    libraries: { "cbor-x": "value/", "sorted-btree": "sorted/" },
+    libraries: {
+      "cbor-x": "value/",
+      "sorted-btree": "sorted/",
+      filesize: "text/",
+      "humanize-duration": "text/",
+      ms: "text/",
+      "text-table": "text/",
+    },
     nodePlaces: [],
   },
   machine: { folder: "packages/machine", arrows: ["@quorate/base", "@quorate/ranges"], ...pure },
@@ -333,8 +340,8 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
   // The top has both the driver and the types, which all folders share, and the public methods.
   sqlite: {
     "": ["commands", "file", "transactions", "migrations"],
-    ...above([""], { commands: ["versions"], versions: ["commands"] }),
-    ...above(["", "commands", "versions"], layers("file", "transactions", "migrations", "adapters")),
+    ...above([""], { commands: ["versions", "old-logs"], versions: ["commands"], "old-logs": ["commands"] }),
+    ...above(["", "commands", "versions", "old-logs"], layers("file", "transactions", "migrations", "adapters")),
   },
   // The folders form layers. Each may import only those above it in this list.
   sim: layers(
@@ -356,8 +363,8 @@ const islandBans: Readonly<Record<string, (specifier: string) => boolean>> = {
   "net/codec": (specifier) => specifier === "ws" || isNode(specifier),
 };
 
-/** The files that choose between today's code and a `legacy/` folder. */
-const LEGACY_CHOOSERS: Readonly<Record<string, readonly string[]>> = {
+/** The files that choose between today's code and an `old-logs/` folder, which replays the entries of earlier releases. */
+const OLD_LOG_CHOOSERS: Readonly<Record<string, readonly string[]>> = {
   machine: [
     "compose/compose.ts",
     "compose/composite-image.ts",
@@ -368,6 +375,7 @@ const LEGACY_CHOOSERS: Readonly<Record<string, readonly string[]>> = {
     "rooms/reducer/timed-reducer.ts",
   ],
   app: ["machines/app-machine.ts"],
+  sqlite: ["commands/executor.ts", "file/file.ts"],
 };
 
 function isNode(specifier: string): boolean {
@@ -450,11 +458,12 @@ function refusalInside(roomName: string, file: string, specifier: string): strin
   if (!specifier.endsWith(".ts")) return `${specifier} is written without .ts`;
   const target = posix.normalize(posix.join(posix.dirname(file), specifier));
   if (target.startsWith("..")) return `${specifier} leaves the package`;
-  if (target.includes("legacy/") && !file.includes("legacy") && !LEGACY_CHOOSERS[roomName]?.includes(file))
-    return `${target} is for earlier releases, and ${file} does not choose by the version`;
+  const isReplayCode = (path: string): boolean => roomName !== "sim" && path.includes("old-logs/");
+  if (isReplayCode(target) && !isReplayCode(file) && !OLD_LOG_CHOOSERS[roomName]?.includes(file))
+    return `${target} is for old entries, and ${file} does not choose by the version`;
   const from = layerOf(roomName, file);
   const to = layerOf(roomName, target);
-  const isEntry = ["index.ts", "internal.ts", "legacy-exports.ts"].includes(file);
+  const isEntry = ["index.ts", "internal.ts"].includes(file);
   if (from === to || isEntry) {
     return isEntry && roomName === "log" && to === "node" ? "only its own entry leads to node/" : null;
   }

@@ -7,14 +7,12 @@ import { test } from "node:test";
 
 import { createNode, freePorts } from "quorate";
 
-import { copyOf, declarationsOf, specifierOf } from "../../release/paths.ts";
+import { declarationsOf } from "../../release/paths.ts";
 import { quorate } from "./command.ts";
 
 test("the build handles paths with backslashes", () => {
-  const root = "C:\\src\\quorate";
-  const copy = copyOf(root, declarationsOf(win32.join(root, "packages/kv/src/index.ts"), win32), win32);
-  assert.equal(copy, "C:\\src\\quorate\\dist\\types\\kv\\index.d.ts");
-  assert.equal(specifierOf(win32.join(root, "dist/kv.d.ts"), copy, win32), "./types/kv/index.js");
+  const declarations = declarationsOf("C:\\src\\quorate\\packages\\log\\src\\index.ts", win32);
+  assert.equal(declarations, "C:\\src\\quorate\\packages\\log\\dist\\index.d.ts");
 });
 
 /** Windows syncs only files that are open for writing, which a folder cannot be. */

@@ -193,15 +193,14 @@ describe("the release, installed alone into an empty folder", () => {
     const entries = Object.values(exports)
       .filter((target) => typeof target !== "string")
       .map((target) => join(home, target.default.replace(/\.js$/u, ".d.ts")));
-    // The simulator's own clients are made of its parts; users write a `ClientProgram`.
-    // The others only infer the types of an application. application.ts checks that its declarations need none of them.
+    // These only infer the types of an application. application.ts checks that its declarations need none of them.
     const inferring =
       /^(?:Awaitable|Deferred|FieldOf|FieldsByName|FirstField|Functions|Index|NamedIndex|Nothing|RoomFunction|Rules|Untyped|UpToFour|Validated),/u;
     // How hosts and the built-in machines keep rows on disk is no promise yet.
     const rows = /^(?:LogRows|RowFiles|RowMachine|RowSums),/u;
     assert.deepEqual(
       missingTypes(entries).filter((line) => !inferring.test(line) && !rows.test(line)),
-      ["Program, used by SystemUnderTest"],
+      [],
     );
   });
 });

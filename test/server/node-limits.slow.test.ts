@@ -10,6 +10,7 @@ import { LIMIT_TABLE } from "@quorate/base";
 import { createNode, freePorts, type NodeEvent, type NodeOptions } from "quorate";
 import { NODE_LIMITS, nodeLimits } from "../../packages/server/src/node-limits.ts";
 import { ALL_LOW_VALUES } from "../../sim/src/facts/low-limits.ts";
+import { readMembers } from "../declared-members.ts";
 import { BIN, finished, quorate } from "../quorate/command.ts";
 import { ROOT } from "../runner/find.ts";
 
@@ -23,8 +24,15 @@ async function loneNode(t: TestContext): Promise<NodeOptions> {
 }
 
 test("the table has a row for each field of the types of limits, and no other", () => {
-  const surface = readFileSync(join(ROOT, "test/compat/surface.txt"), "utf8");
-  const fields = surface.match(/(?<=^type (?:Log|Wal|Snapshot|Range|PerClient|Memory|Runner)Limits\.)\w+/gmu)!;
+  const fields = [
+    readMembers("log/src/limits.ts", "LogLimits"),
+    readMembers("log/src/wal/limits.ts", "WalLimits"),
+    readMembers("log/src/store/limits.ts", "SnapshotLimits"),
+    readMembers("placement/src/ranges/limits.ts", "RangeLimits"),
+    readMembers("net/src/limits.ts", "PerClientLimits"),
+    readMembers("server/src/node-limits.ts", "MemoryLimits"),
+    readMembers("cluster/src/deploys/runner-pool.ts", "RunnerLimits"),
+  ].flatMap((members) => members.map(({ name }) => name));
   assert.deepEqual(ROWS.map(([name]) => name).sort(), fields.sort());
 });
 

@@ -1,11 +1,9 @@
 /** The nodes of a run: their limits, their public methods, and the faults that have hit them. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { type Code, QuorateError } from "@quorate/base";
 import type { Done, Host, MemoryDisk, Replica } from "@quorate/log";
 import { hostLimitsOf, withLowLimits } from "../../../sim/src/world/node-options.ts";
 import type { VirtualNode } from "../../cluster/virtual-cluster.ts";
-import { ROOT } from "../../runner/find.ts";
+import { readMembers } from "../../declared-members.ts";
 import type { Run } from "../harness/run.ts";
 import { WatchedDisk } from "./watched-disk.ts";
 
@@ -32,8 +30,10 @@ const OTHER_METHODS = {
   Host: ["open", "close", "supersede", "leaders", "queuedBytes", "relay"],
   Replica: ["submit", "read", "watch", "activate", "fallBack", "followLeader", "stepDown", "transferTo"],
 };
-const SURFACE = readFileSync(join(ROOT, "test/compat/surface.txt"), "utf8");
-const PUBLIC_METHODS = [...SURFACE.matchAll(/^type (Host|Replica)\.(\w+)\??\(\d+ required\)/gmu)];
+const MEMBERS = {
+  Host: readMembers("log/src/host/host-interface.ts", "Host"),
+  Replica: readMembers("log/src/replica/replica.ts", "Replica"),
+};
 
 export type FaultKind = "cut" | "full" | "unreadable" | "rot" | "failed sync" | "removed" | "shortage" | "memory";
 
@@ -108,7 +108,7 @@ export class Nodes {
   }
 
   #cover<T>(type: keyof typeof OTHER_METHODS, object: T): T {
-    const names = PUBLIC_METHODS.filter((match) => match[1] === type).map((match) => match[2]!);
+    const names = MEMBERS[type].filter(({ isMethod }) => isMethod).map(({ name }) => name);
     const methods = Object.fromEntries(names.map((name) => [name, (...parameters) => object[name](...parameters)]));
     return this.#run.cover(type, methods, OTHER_METHODS[type]) as T;
   }
