@@ -47,8 +47,6 @@ export interface ModelGroup {
   /** 0: none. */
   leader: number;
   leadingSinceMs: number;
-  /** Nodes know the size of a group only from a snapshot. */
-  hasSnapshot: boolean;
   /** Bytes that each disk has. */
   readonly copied: Map<string, number>;
 }
@@ -66,8 +64,6 @@ export interface ModelOptions {
   readonly copiedPerMs?: number;
 }
 
-/** A smaller group has no snapshot until a replica is copied. */
-const SNAPSHOT_BYTES_MIN = 64 << 20;
 const MACHINES = [{ name: "rooms", versionMin: 1, versionMax: 1 }];
 /** Nodes report a full disk for this long after a new replica did not fit. */
 const FULL_MS = 300_000;
@@ -109,7 +105,6 @@ export class ModelCluster {
         changedMs: 0,
         leader,
         leadingSinceMs: 0,
-        hasSnapshot: given.bytes >= SNAPSHOT_BYTES_MIN,
         copied,
       };
     });
@@ -310,7 +305,6 @@ export class ModelCluster {
     for (const member of [...members.voters, ...members.nonVoters]) {
       if (!isIn([...target.voters, ...target.nonVoters], member)) copied.delete(diskOf(member));
     }
-    group.hasSnapshot ||= target.nonVoters.length > 0;
     group.members = target;
     group.slot++;
     group.changedMs = this.nowMs;
@@ -332,7 +326,7 @@ export class ModelCluster {
   }
 
   #reportReplica(group: ModelGroup, node: ModelNode): GroupReport | null {
-    const { firstMembers, members, slot, copied, bytes, commandsPerSecond, leader, hasSnapshot } = group;
+    const { firstMembers, members, slot, copied, bytes, commandsPerSecond, leader } = group;
     const isVoter = members.voters.some((member) => diskOf(member) === diskOf(node));
     if (!isVoter && !members.nonVoters.some((member) => diskOf(member) === diskOf(node))) return null;
     const received = copied.get(diskOf(node)) ?? 0;
@@ -347,7 +341,7 @@ export class ModelCluster {
       membershipMs: this.nowMs - group.changedMs,
       chosenTo: isWhole ? 1_000_000 : 0,
       versions: [["rooms", 1]],
-      bytes: hasSnapshot ? received : 0,
+      bytes: received,
       commandsPerSecond: isWhole ? commandsPerSecond : 0,
       arriving: isWhole ? [0, 0] : [received, bytes],
       canVote: !node.hasLostPromises,

@@ -1,5 +1,4 @@
 import type { Member, Members } from "@quorate/paxos";
-import { estimateSizes } from "./estimate-sizes.ts";
 import { type GroupState, MAIN_GROUP, type MemberState, readGroups } from "./groups.ts";
 import { ARRIVALS_MAX } from "./limits.ts";
 import { Loads } from "./loads.ts";
@@ -49,7 +48,7 @@ export class PlanDraft {
   constructor(view: View) {
     this.replicas = view.replicas;
     this.nodes = new Nodes(view);
-    const groups = estimateSizes(readGroups(this.nodes));
+    const groups = readGroups(this.nodes);
     this.groups = groups.filter(({ leader }) => leader !== 0);
     this.available = this.nodes.present.filter((node) => this.nodes.isAvailable(node));
     const mainVoters = groups.find(({ group }) => group === MAIN_GROUP)?.voters ?? [];

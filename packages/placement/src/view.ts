@@ -34,7 +34,7 @@ export interface GroupReport {
   readonly chosenTo: number;
   /** The versions of the state machines that are in force. */
   readonly versions: readonly (readonly [machine: string, version: number])[];
-  /** See `Replica.estimateBytes`. Up to 0.6.0, nodes report the size of the newest snapshot, or 0 without one. */
+  /** See `Replica.estimateBytes`. */
   readonly bytes: number;
   /** Commands that this replica applies per second, as a mean over about the last 30 s. */
   readonly commandsPerSecond: number;

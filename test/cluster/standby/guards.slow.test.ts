@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { changeMember, NodeAccess, readClusterView, readSituation, untilCaughtUp } from "@quorate/cluster";
-import { describeStandbyRisks } from "../../../packages/cli/src/operate/standby-risks.ts";
+import { standbyRisksIn } from "../../../packages/cli/src/operate/status.ts";
 import { refuseFewer } from "../../../packages/cli/src/topology/change.ts";
 import { judgeRestart } from "../../../packages/cli/src/topology/node/restart-verdict.ts";
 import { requireRemovable } from "../../../packages/cluster/src/admin/members/remove-node.ts";
@@ -136,7 +136,5 @@ test("the nodes and the commands name each loss of protection while it lasts", a
   losePrimary(sites);
   await failOver(sites, { isForced: true });
   await untilSeen(west, "no-standby");
-  const ofOlderNode = { endpoint: "", timeline: 1 };
-  for (const answer of [ofOlderNode, { endpoint: "", ...west.assembled.status() }])
-    assert.match((await describeStandbyRisks(sites.connect(), [answer], 5_000)).join(), /^Data has no standby/u);
+  assert.match(standbyRisksIn([{ endpoint: "", ...west.assembled.status() }]).join(), /^Data has no standby/u);
 });

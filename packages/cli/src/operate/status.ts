@@ -1,6 +1,7 @@
-import { QuorateError, readUnreachableNode } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import { adviseOnFullDisk, type Client, LEFT_BEHIND } from "@quorate/client";
 import { isLeftBehind, NodeAccess, requireOneCluster } from "@quorate/cluster";
+import { describeRisk, STANDBY_RISKS } from "@quorate/placement";
 import type { Command } from "commander";
 
 import { endpointOf, parseNodeIds } from "@quorate/sdk";
@@ -9,7 +10,6 @@ import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
 import { describeHaltedStores, findHaltedStores } from "./halted-stores.ts";
 import { explainLostVotes, explainMissingLeader, explainNonMembers, type NodeAnswer } from "./quorum.ts";
-import { describeStandbyRisks } from "./standby-risks.ts";
 import { showBytes } from "../shared/units.ts";
 
 const TIMEOUT_MS = 1_500;
@@ -20,12 +20,11 @@ const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision
  */
 export function addStatus(program: Command, withCommon: (command: Command) => Command): void {
   withCommon(program.command("status")).action(async (options: CommonOptions) => {
-    const { answers, haltedStores, standbyRisks } = await withCluster(options, async (quorate) => {
+    const { answers, haltedStores } = await withCluster(options, async (quorate) => {
       const all = await askAll(quorate.client, options);
       const readsLogs = explainMissingLeader(all) === "";
       return {
         answers: all,
-        standbyRisks: options.json ? [] : await describeStandbyRisks(quorate, all, options.timeout ?? TIMEOUT_MS),
         haltedStores: readsLogs ? await findHaltedStores(quorate, all, options.timeout ?? TIMEOUT_MS) : null,
       };
     });
@@ -48,7 +47,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
         ...backgroundProblemsIn(answers),
-        ...standbyRisks,
+        ...standbyRisksIn(answers),
         ...explainNonMembers(answers),
         ...explainLostVotes(answers),
         ...diskProblemsIn(answers),
@@ -174,6 +173,13 @@ function backgroundProblemsIn(answers: readonly NodeAnswer[]): readonly string[]
   );
 }
 
+/** Returns a line for each reason why the standby protects less than its settings promise. */
+export function standbyRisksIn(answers: readonly NodeAnswer[]): readonly string[] {
+  const found = answers.flatMap(({ standbyRisks = "" }) => String(standbyRisks).split(" "));
+  const risks = STANDBY_RISKS.filter((risk) => found.includes(risk));
+  return risks.map((risk) => `${describeRisk(risk)} See: quorate site status`);
+}
+
 function haltsIn(answers: readonly NodeAnswer[]): readonly string[] {
   return answers.flatMap(({ node, halt = "" }) => (halt === "" ? [] : [`node ${node} refuses requests: ${halt}`]));
 }
@@ -226,10 +232,9 @@ function brokenLinksIn(answers: readonly NodeAnswer[]): readonly string[] {
   const hasLeader = answers.some(({ role }) => role === "leader");
   const isRunning = (peer: number): boolean =>
     answers.some(({ node, state }) => node === peer && state !== "unreachable");
-  return answers.flatMap(({ node, unreachablePeers, unreachableNodes }) => {
+  return answers.flatMap(({ node, unreachablePeers, unreachableNodes = "" }) => {
     const lines = unreachablePeers === undefined ? [] : String(unreachablePeers).split("\n");
-    const peers =
-      unreachableNodes === undefined ? lines.map(readUnreachableNode) : parseNodeIds(String(unreachableNodes));
+    const peers = parseNodeIds(String(unreachableNodes));
     return lines.filter((_, index) => !hasLeader || isRunning(peers[index]!)).map((line) => `node ${node} ${line}`);
   });
 }

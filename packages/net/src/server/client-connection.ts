@@ -5,9 +5,8 @@ import { decodeClientFrames, decodeClientHello, encodeServerFrames, encodeServer
 import { CloseCode, checkClientHello, toFailure, toRefusal } from "../handshake.ts";
 import { countRequestBytes } from "../request-bytes.ts";
 import { createTurnWriter, TURN_MESSAGE_BYTES_MAX, type TurnWriter } from "../turn-writer.ts";
-import type { Socket, SocketEnd, SocketEvents } from "../socket.ts";
+import type { Socket, SocketEvents } from "../socket.ts";
 import { type RequestFrame, errorFrame, type PortContext, type ServedReplica } from "./port-context.ts";
-import { TOO_OLD, tooOldError } from "./old-clients.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { RefusalFences } from "./refusal-fences.ts";
 
@@ -64,24 +63,13 @@ export class ClientConnection {
   #sentLeadersVersion = -1;
   /** Whether the client was told that this node belongs to no cluster. */
   #lacksClusterId = false;
-  /** See `OldClients`. Ends with the first list of leaders. */
-  #mayBeTooOld: boolean;
-  /** The number of the request to open a session that `#testForOldClient` has refused; 0 if none. */
-  #refusedOpening = 0;
   #isClosed = false;
   #lastHeardMs: number;
   /** When the next sign of life is due; Infinity while no message is arriving. */
   #receiptDueMs = Infinity;
 
-  constructor(
-    port: PortContext,
-    make: (events: SocketEvents) => Socket,
-    mayBeTooOld: boolean = false,
-    onClosedByClient?: (end: SocketEnd) => void,
-    address: string = "",
-  ) {
+  constructor(port: PortContext, make: (events: SocketEvents) => Socket, address: string = "") {
     this.#name = `connection ${++lastConnectionId}${address === "" ? "" : ` at ${address}`}`;
-    this.#mayBeTooOld = mayBeTooOld;
     this.#port = port;
     this.#lastHeardMs = port.clock.nowMs();
     this.#socket = make({
@@ -96,10 +84,7 @@ export class ClientConnection {
         this.#resumeReads();
         this.#watches.resume();
       },
-      closed: (end) => {
-        onClosedByClient?.(end);
-        this.#end();
-      },
+      closed: () => this.#end(),
     });
     this.#writer = createTurnWriter<ServerFrame>({
       clock: port.clock,
@@ -169,7 +154,6 @@ export class ClientConnection {
     const { version, message, clusterId } = this.#port.leaders;
     if (version === this.#sentLeadersVersion) return;
     this.#sentLeadersVersion = version;
-    this.#mayBeTooOld = false;
     this.#lacksClusterId = clusterId === 0;
     this.#socket.send(message);
   }
@@ -190,7 +174,7 @@ export class ClientConnection {
 
   /**
    * The pings of the client wait behind its message, and buffers hide from it whether that advances. So the node repeats
-   * the endpoints, which clients of every release take as a sign of life.
+   * the endpoints, which clients take as a sign of life.
    */
   #handlePart(): void {
     if (!this.#hasReceivedHello) return;
@@ -218,7 +202,6 @@ export class ClientConnection {
   }
 
   #receiveFrames(frames: readonly ClientFrame[]): void {
-    if (this.#mayBeTooOld) return this.#testForOldClient(frames);
     // The client must know the cluster before it gets a session in it.
     if (this.#lacksClusterId) {
       this.#port.leaders.refresh();
@@ -228,29 +211,6 @@ export class ClientConnection {
       if (this.#isClosed) return;
       this.#handleFrame(frame);
     }
-  }
-
-  #testForOldClient(frames: readonly ClientFrame[]): void {
-    const earlierOpening = this.#refusedOpening;
-    for (const frame of frames) {
-      if (this.#isClosed) return;
-      const isOpening = frame.kind === "call" && frame.session === 0;
-      if (isOpening && frame.number === earlierOpening) {
-        this.#refusedOpening = 0;
-        this.#handleFrame(frame);
-      } else if (isOpening && earlierOpening !== 0) {
-        this.#refuse(frame, tooOldError("DENIED"));
-        this.#port.counters.add("refused-wrong-version");
-        return this.close(CloseCode.denied, TOO_OLD);
-      } else if (isOpening) {
-        this.#refusedOpening = frame.number;
-        this.#refuse(frame, tooOldError("TOO_STALE"));
-      } else if (earlierOpening === 0 && (frame.kind === "call" || frame.kind === "read")) {
-        this.#refuse(frame, tooOldError("TOO_STALE"));
-      } else this.#handleFrame(frame);
-    }
-    this.#writer.flush();
-    if (this.#refusedOpening === 0) this.#sendLeaders();
   }
 
   #receiveHello(bytes: Uint8Array): void {
@@ -268,7 +228,7 @@ export class ClientConnection {
     // Send this frame even if no leader is known. It shows the client that this node can pass
     // requests on to the leader.
     this.#port.leaders.refreshIfOld();
-    if (!this.#mayBeTooOld) this.#sendLeaders();
+    this.#sendLeaders();
   }
 
   #handleFrame(frame: ClientFrame): void {

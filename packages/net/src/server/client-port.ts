@@ -9,7 +9,6 @@ import type { Socket, SocketEvents } from "../socket.ts";
 import { AbsentReplica } from "./absent-replica.ts";
 import { ClientConnection } from "./client-connection.ts";
 import { GroupLeaders } from "./group-leaders.ts";
-import { OldClients } from "./old-clients.ts";
 import { LeaderCheck } from "./leader-check.ts";
 import type { AnswerNodeRequest, PortContext, ServedReplica } from "./port-context.ts";
 import type { RelaySocketsOptions } from "./relay-sockets.ts";
@@ -136,7 +135,6 @@ class WebSocketClientPort implements ClientPort {
   /** The open connections, with the address that each comes from. */
   readonly #connections = new Map<ClientConnection, string>();
   readonly #addresses = new AddressCounts();
-  readonly #oldClients = new OldClients();
   readonly #leaders: GroupLeaders;
   /** The replicas for groups of which this node has none, by group. */
   readonly #absentReplicas = new Map<number, AbsentReplica>();
@@ -180,14 +178,7 @@ class WebSocketClientPort implements ClientPort {
   }
 
   accept(make: MakeSocket, address: string = ""): void {
-    const { clock } = this.#context;
-    const connection = new ClientConnection(
-      this.#context,
-      make,
-      this.#oldClients.isSuspected(address, clock.nowMs()),
-      (end) => this.#oldClients.connectionEnded(address, end, clock.nowMs()),
-      address,
-    );
+    const connection = new ClientConnection(this.#context, make, address);
     if (this.#isClosed) return connection.close(CloseCode.goingAway, "the node stops");
     const countFromAddress = address === "" ? 0 : this.#addresses.getCount(address);
     const refusal = checkConnectionLimits(this.#limits, this.#connections.size, countFromAddress);

@@ -1,5 +1,4 @@
-/** The input of `forecastWithout`. It needs only reports that older releases send too. */
-import { isAboutArbiter } from "@quorate/base";
+/** The input of `forecastWithout`. */
 import type { StandbySettings } from "@quorate/catalog";
 import type { Members } from "@quorate/paxos";
 import { type GroupState, groupsOf, MAIN_GROUP } from "../groups.ts";
@@ -85,8 +84,7 @@ function readObstacle({ report, health: viewed }: ViewedNode, found: HealthRepor
 export function readArbiterAndPermit(
   report: StandbyReport | undefined,
 ): Pick<NodeSituation, "lacksArbiter" | "permit"> {
-  const { problem = "", mayFallBack = false, isForced = false } = report ?? {};
-  const lacksArbiter = report?.lacksArbiter ?? isAboutArbiter(problem);
+  const { lacksArbiter = false, mayFallBack = false, isForced = false } = report ?? {};
   if (!mayFallBack) return { lacksArbiter, permit: "none" };
   return { lacksArbiter, permit: isForced ? "forced" : "with-arbiter" };
 }
