@@ -8,7 +8,7 @@ import { ModelCluster } from "./model-cluster.ts";
 const AVOIDS = { avoidsLeading: true };
 const STALLED = { isDiskStalled: true };
 
-/** Node 1 leads, and only node 2 is in the site of leaders. Nodes without `health` run an older release. */
+/** Node 1 leads, and only node 2 is in the site of leaders. Nodes without `health` do not answer. */
 const CASES = [
   { what: "the site of leaders takes over", health: {}, successors: [2] },
   { what: "the site of leaders waits while its node avoids leading", health: { 2: AVOIDS }, successors: [] },
@@ -31,7 +31,7 @@ for (const { what, isDrained = false, health, successors } of CASES)
     cluster.nowMs += 120_000;
     if (isDrained) cluster.nodes[0].state = "drained";
     const view = await addHealth(cluster.view(), async (node) => {
-      if (health[node] === undefined) throw new QuorateError("BAD_COMMAND", "not-applied", "unknown topic");
+      if (health[node] === undefined) throw new QuorateError("DEADLINE", "unknown", "no answer");
       return healthReportCodec.encode({ ...HEALTHY, ...health[node] });
     });
     assert.deepEqual(

@@ -78,8 +78,7 @@ export interface HealthReport {
   readonly isDiskStalled: boolean;
   /** Whether it should lead only groups that no other node can lead. */
   readonly avoidsLeading: boolean;
-  /** See `WITH_NEW_FIELDS`. */
-  readonly obstacle?: WriteObstacle | undefined;
+  readonly obstacle: WriteObstacle;
 }
 
 /** A node in the catalog, with its report; null if it did not answer. */

@@ -1,8 +1,8 @@
 /** The guards of a restart and of a removal, beside a node that runs but cannot store a write. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changeMember, createAskNode, NodeAccess, readClusterView, readSituation } from "@quorate/cluster";
-import { healthReportCodec, planDeparture, TOPICS } from "@quorate/placement";
+import { changeMember, NodeAccess, readClusterView, readSituation } from "@quorate/cluster";
+import { planDeparture } from "@quorate/placement";
 import { judgeRestart } from "../../../packages/cli/src/topology/node/restart-verdict.ts";
 import { VirtualCluster } from "../../../sim/src/world/virtual-cluster.ts";
 import { VirtualWorld } from "../../../sim/src/world/virtual-world.ts";
@@ -46,9 +46,6 @@ test("a needed node is neither restarted nor removed, but a full one may be", as
   const cured = await judge(3);
   assert.match(cured.restart, /^now: but writes that add data fail .*node 1 has full memory/u);
   assert.deepEqual(cured.departure.groups, []);
-
-  const forOlder = await createAskNode(client.client)(3, TOPICS.health, new Uint8Array(0));
-  assert.equal(healthReportCodec.decode(forOlder).obstacle, undefined, "an older release gets no new field");
 });
 
 test("a restart waits while the other voters do not reach each other", async (t) => {

@@ -39,7 +39,7 @@ function start(settings: object = {}, ...moreNodes: object[]) {
     }),
     [TOPICS.standby]: unlessDown((node: number) => {
       const groups = [{ group: 1, state: world.state, lagSlots: 0, lagMs: world.lagMs }];
-      const flags = { isPaused: false, mayFallBack: false, isForced: false };
+      const flags = { isPaused: false, mayFallBack: false, isForced: false, lacksArbiter: false };
       return standbyReportCodec.encode({ timeline: 0, ...flags, problem: "", groups, ...world.reports[node] });
     }),
     [STANDBY_TOPICS.tryArbiter]: arbiterIdCodec.encode({ id: "7" }),

@@ -163,20 +163,16 @@ test("a tail is split off again only if the writes have passed the middle of the
 test("new groups begin on staying nodes of the primary site, of which a majority must answer and be able to vote", async () => {
   const states = ["up", "drained", "up", "up", "leaving", "removed"];
   const nodes = states.map((state, index) => nodeOf(index + 1, { state, site: index < 2 ? "east" : undefined }));
-  for (const { answering, unfit = [], older = [], standby, expected } of [
+  for (const { answering, unfit = [], standby, expected } of [
     { answering: [1, 2, 4, 5], expected: [1, 2, 4] },
     { answering: [1, 2, 3, 4], unfit: [2], expected: [1, 3, 4] },
-    { answering: [1, 2, 3, 4], unfit: [2], older: [3], expected: [1, 3, 4] },
     { answering: [3, 4, 5], expected: [3, 4, 1] },
     { answering: [3, 4, 5], unfit: [4], expected: null },
     { answering: [1, 2, 3, 4], standby: { primary: "east", standby: "west" }, expected: [1, 2] },
     { answering: [1, 2, 3, 4], standby: { primary: "north" }, expected: [1, 2, 3, 4] },
   ]) {
     const cluster = fakeCluster();
-    const ask = async (node: number) => {
-      if (older.includes(node)) throw failure("BAD_COMMAND");
-      return diskCodecs.report.encode(diskReportOf(node, { isFit: !unfit.includes(node) }));
-    };
+    const ask = async (node: number) => diskCodecs.report.encode(diskReportOf(node, { isFit: !unfit.includes(node) }));
     const view = { catalog: catalogOf(2, {}, { nodes, standby }), reports: answering.map((node) => ({ node })) };
     const added = addEmptyGroups(cluster.quorate, ask, view as never, { count: 1, isKept: true }, { timeoutMs: 1 });
     await (expected === null ? assert.rejects(added, /would have no quorum, because nodes 1, 2/) : added);

@@ -13,7 +13,12 @@ const OWN = timelineOf(REPLACEMENT);
 /** `claim` keeps no state, so a second call stands for a node that has restarted. */
 function start() {
   const [arbiter, cluster] = [fakeArbiter({ timeline: timelineOf(DECISION), decision: DECISION }), fakeCluster()];
-  const peer = { timeline: OWN, pausedFor: REPLACEMENT as typeof REPLACEMENT | null, holdings: holdingsOf(5) };
+  const peer = {
+    timeline: OWN,
+    pausedFor: REPLACEMENT as typeof REPLACEMENT | null,
+    holdings: holdingsOf(5),
+    opened: null,
+  };
   cluster.on[STANDBY_TOPICS.survey] = () => surveyCodec.encode(peer);
   const main = fakeReplica({ membership: { members: USUAL } });
   const context = { main, ask: cluster.ask, arbiter: arbiterNamed(arbiter) };

@@ -21,6 +21,7 @@ async function decide(setup: object = {}) {
     timeline: FIRST,
     pausedFor: null,
     holdings: holdingsOf(id, members),
+    opened: null,
     ...surveys[id],
   });
   const decisions = [];
@@ -163,20 +164,8 @@ test("an unfinished failover is continued as it was decided, and its loss can be
   assert.match(outcome, /^BAD_OPTION: nodes 4.* 5 have begun a failover without node 6/);
 });
 
-test("with a node of an earlier release, replacing a failover counts as a loss (standby rule 17)", async () => {
-  const rival = { ...DECISION, participants: [5, 6].map(diskOf) };
-  for (const [surveys, participants] of [
-    [{ 4: PAUSED, 6: {} }, [4, 6]],
-    [{ 4: PAUSED, 5: { timeline: timelineOf(rival), pausedFor: rival } }, [4, 5]],
-  ] as const) {
-    const { result } = await decide({ surveys, leaders: [1] });
-    assert.deepEqual([result.timeline, result.participants, result.isOpen], [2, participants, false]);
-    assert.equal(result.losses[0].why, "an earlier failover has not finished");
-  }
-});
-
 test("a failover is replaced without a loss only if the arbiter shows none of the other site, and is not stored there", async () => {
-  const surveys = { 4: { ...PAUSED, opened: null }, 6: { opened: null } };
+  const surveys = { 4: PAUSED, 6: {} };
   const recordOf = (decision) => ({ timeline: timelineOf(decision), decision, marks: [] });
   const ofEast = { ...DECISION, number: 2, site: "east", participants: [1, 2].map(diskOf) };
   const answer = failure("DEADLINE");

@@ -202,7 +202,7 @@ test("only a waiting leader without a permit borrows that of another voter", asy
     { state: "in-sync", expected: null },
   ]) {
     const { cluster, main, keeper, tick } = start(state, { mode: "protection", arbiter: "" });
-    const report = { timeline: 0, isPaused: false, problem: "", groups: [] };
+    const report = { timeline: 0, isPaused: false, problem: "", groups: [], lacksArbiter: false };
     cluster.on[TOPICS.standby] = ({ at }) =>
       standbyReportCodec.encode({ ...report, mayFallBack: at === lender, isForced: at === lender });
     keeper.permit = permit;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Clock } from "@quorate/base";
-import type { Replica, Transport } from "@quorate/log";
+import type { Replica } from "@quorate/log";
 import type { Members } from "@quorate/paxos";
 import { MachineClocks } from "../../../sim/src/world/machine-clocks.ts";
 import { Process } from "../../../sim/src/world/process.ts";
@@ -47,23 +47,6 @@ class Machines {
     process.stop();
     return () => process.resume();
   }
-}
-
-/** The transport of a release that neither sends nor understands heartbeats between nodes. */
-function withoutHeartbeats(network: Transport): Transport {
-  return {
-    announce: (sender, announcement) => network.announce(sender, announcement),
-    send: (group, sender, to, message) => {
-      if (message.kind !== "node-heartbeat") network.send(group, sender, to, message);
-    },
-    endTurn: () => network.endTurn(),
-    queuedBytes: (node) => network.queuedBytes(node),
-    open: (receive, refused) =>
-      network.open((from, group, message) => {
-        if (message.kind !== "node-heartbeat") receive(from, group, message);
-      }, refused),
-    close: () => network.close(),
-  };
 }
 
 /** Repeats a request to the present leader until `isDone`, because a leader may refuse it. */
@@ -156,12 +139,11 @@ function keepAlive(client: TestClient, cluster: MemoryCluster, change: () => voi
   }
 }
 
-function clusterOf(machines: Machines, seed: number, oldNodes: readonly number[] = []): MemoryCluster {
+function clusterOf(machines: Machines, seed: number): MemoryCluster {
   const cluster = new MemoryCluster({
     seed,
     limits: { tickMs: 25 },
     clock: machines.clock,
-    transport: (network, node) => (oldNodes.includes(node) ? withoutHeartbeats(network) : network),
   });
   cluster.startAll();
   cluster.awaitLeader();
@@ -223,25 +205,4 @@ describe("a session of 10 s on clocks that differ by 1 %, while the leader chang
     assert.ok(cluster.time.nowMs - renewedMs >= TTL_MS * (1 - DRIFT));
     assert.ok(cluster.time.nowMs - restartedMs <= TTL_MS * (1 + DRIFT) + 100);
   });
-
-  for (const oldNodes of [[1], [1, 2], [1, 2, 3]]) {
-    it(`Never ends early if ${oldNodes.length} of 3 nodes run an older release.`, () => {
-      for (let seed = 1; seed <= 3; seed++) {
-        const machines = new Machines();
-        const cluster = clusterOf(machines, seed, oldNodes);
-        const client = cluster.client(TTL_MS).open();
-        client.appended("owned", "own");
-        const random = seededRandom(seed);
-        const changes = Object.values(CHANGES);
-        const change = (): void =>
-          changes[Math.floor(random() * changes.length)]!(cluster, cluster.awaitLeader(), machines);
-        keepAlive(client, cluster, change, random);
-        const sentMs = cluster.time.nowMs;
-        client.renew();
-        change();
-        cluster.time.run(TTL_MS * (1 - DRIFT) - (cluster.time.nowMs - sentMs) - 1);
-        assert.ok(cluster.words(cluster.awaitLeader()).includes("owned"), `seed ${seed}`);
-      }
-    });
-  }
 });

@@ -27,8 +27,8 @@ class Watches {
   readonly #watches = new Map<number, NodeWatch>();
   #sent: { from: Sender; to: number; message: NodeHeartbeat }[] = [];
 
-  /** `older` does not announce rare heartbeats. The last `removed` nodes are no members of the main group. */
-  constructor(count: number, { older = 0, removed = 0, protocol = ENGINE_DEFAULTS } = {}) {
+  /** The last `removed` nodes are no members of the main group. */
+  constructor(count: number, { removed = 0, protocol = ENGINE_DEFAULTS } = {}) {
     const nodes = range(count);
     const main = {
       members: membersOf(
@@ -46,7 +46,7 @@ class Watches {
         life: node,
         directory: {
           nodes: nodes.filter((other) => other !== node),
-          announcementOf: (other) => (other === older ? {} : { rareHeartbeats: true }) as Announcement,
+          announcementOf: () => ({}) as Announcement,
         },
         replica: (group) => (group === 1 ? main : undefined),
         replicas: () => this.replicas.get(node) ?? [],
@@ -109,12 +109,6 @@ for (const { intervalMs, pauseMs } of [
     const [first, second] = watches.run(4 * RARE_MS).heartbeats;
     assert.equal(second!.clockMs - first!.clockMs, pauseMs);
   });
-
-test("an older release gets each heartbeat, without the field that it cannot decode", () => {
-  const { heartbeats } = new Watches(13, { older: 2 }).run(RARE_MS);
-  assert.equal(heartbeats.length, 16);
-  assert.ok(heartbeats.every((heartbeat) => !("allowsRare" in heartbeat)));
-});
 
 test("a distant node learns of a new leader with the next interval, and the heartbeats become rare again", () => {
   const watches = new Watches(13);

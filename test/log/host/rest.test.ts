@@ -4,8 +4,8 @@ import type { Transport } from "@quorate/log";
 import type { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts";
 import { type ClusterOptions, MemoryCluster } from "../memory-cluster.ts";
 
-/** Starts three nodes, and lets them come to rest. The `older` ones announce what a release without calm heartbeats does. */
-function startResting({ older = [], ...options }: Partial<ClusterOptions> & { older?: readonly number[] } = {}) {
+/** Starts three nodes, and lets them come to rest. The `slower` ones announce another interval for calm heartbeats. */
+function startResting({ slower = [], ...options }: Partial<ClusterOptions> & { slower?: readonly number[] } = {}) {
   const world = { heartbeats: 0, calmFieldsTo: new Set<number>(), losesHeartbeats: false };
   const transport = (network: Transport, node: number): Transport => {
     const [send, announce] = [network.send.bind(network), network.announce.bind(network)];
@@ -16,7 +16,7 @@ function startResting({ older = [], ...options }: Partial<ClusterOptions> & { ol
       if (!world.losesHeartbeats) send(group, from, to, message);
     };
     network.announce = (from, { calmHeartbeatMs, ...rest }) =>
-      announce(from, older.includes(node) ? rest : { ...rest, calmHeartbeatMs: calmHeartbeatMs! });
+      announce(from, { ...rest, calmHeartbeatMs: calmHeartbeatMs! * (slower.includes(node) ? 2 : 1) });
     return network;
   };
   const cluster = new MemoryCluster({ ...options, transport });
@@ -47,8 +47,8 @@ test("a group with leases gets turns for its heartbeats, and not at each tick", 
   assert.ok(turns <= 75, `${turns} turns`);
 });
 
-test("a node of an older release gets every heartbeat, and no field that it cannot decode", () => {
-  const { world, measure } = startResting({ older: [3] });
+test("a node with another calm interval gets every heartbeat", () => {
+  const { world, measure } = startResting({ slower: [3] });
   assert.equal(measure().heartbeatsPerPeer, 20);
   assert.equal(world.calmFieldsTo.has(3), false);
 });

@@ -69,7 +69,7 @@ async function readJoinedTimeline({ client }: Quorate, nodes: readonly ReplicaRe
     nodes.map(async ({ node }) => surveyCodec.decode(await ask(node, STANDBY_TOPICS.survey, WITH_OPENED))),
   );
   const surveys = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
-  if (surveys.some(({ pausedFor, opened = null }) => pausedFor !== null || opened !== null)) return 0;
+  if (surveys.some(({ pausedFor, opened }) => pausedFor !== null || opened !== null)) return 0;
   return Math.max(0, ...nodes.map(({ timeline = 0 }) => timeline));
 }
 

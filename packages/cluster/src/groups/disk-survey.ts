@@ -23,7 +23,7 @@ import { type AskNode, membershipField, NO_MEMBERSHIP } from "@quorate/placement
 import { GROUPS_MAX } from "@quorate/ranges";
 
 export const DISK_TOPIC = "disk-survey";
-/** Like `DISK_TOPIC`, but a full disk is fit while it can take checkpoints. An earlier release then counts as unfit. */
+/** Like `DISK_TOPIC`, but a full disk is fit while it can take checkpoints. */
 export const FULL_DISK_TOPIC = "full-disk-survey";
 export type SurveyTopic = typeof DISK_TOPIC | typeof FULL_DISK_TOPIC;
 
@@ -102,8 +102,6 @@ export class DiskSurvey {
   readonly reports: readonly DiskReport[];
   /** The newest membership of the main group that a node knows. */
   readonly main: MembershipEpoch;
-  /** The nodes that run, but whose release cannot answer. */
-  readonly #olderNodes: readonly number[];
 
   static async take(
     ask: AskNode,
@@ -111,22 +109,21 @@ export class DiskSurvey {
     groups: readonly GroupStart[] = [],
     topic: SurveyTopic = DISK_TOPIC,
   ): Promise<DiskSurvey> {
-    const [reports, olderNodes]: [DiskReport[], number[]] = [[], []];
+    const reports: DiskReport[] = [];
     const askOne = async (node: number): Promise<void> => {
       try {
         reports.push(diskCodecs.report.decode(await ask(node, topic, diskCodecs.request.encode(groups))));
       } catch (error) {
+        // A node without a report counts as silent.
         if (!(error instanceof QuorateError)) throw error;
-        if (error.code === "BAD_COMMAND" && topic === DISK_TOPIC) olderNodes.push(node);
       }
     };
     await Promise.all(nodes.map(askOne));
-    return new DiskSurvey(reports, olderNodes);
+    return new DiskSurvey(reports);
   }
 
-  constructor(reports: readonly DiskReport[], olderNodes: readonly number[]) {
+  constructor(reports: readonly DiskReport[]) {
     this.reports = reports;
-    this.#olderNodes = olderNodes;
     const known = reports.map(({ main }) => main).filter(({ members }) => members.voters.length > 0);
     this.main = known.toSorted((one, other) => other.slot - one.slot)[0] ?? NO_MEMBERSHIP;
   }
@@ -138,7 +135,7 @@ export class DiskSurvey {
   /** Whether a disk is silent, and has been replaced or removed: it is no member of the main group. */
   isRetired(disk: NodeDisk): boolean {
     const isMember = this.#isMember(disk);
-    return !isMember && this.reportOf(disk) === undefined && !this.#olderNodes.includes(disk.node);
+    return !isMember && this.reportOf(disk) === undefined;
   }
 
   #isMember(disk: NodeDisk): boolean {
@@ -161,8 +158,7 @@ export class DiskSurvey {
     const possible = inPrimary.length > 0 ? inPrimary : staying;
     const canVote = (disk: NodeDisk): boolean => {
       const report = this.reportOf(disk);
-      if (report === undefined) return this.#olderNodes.includes(disk.node);
-      return report.isFit && !report.lostGroups.includes(group);
+      return report !== undefined && report.isFit && !report.lostGroups.includes(group);
     };
     const [fit, unfit] = [possible.filter(canVote), possible.filter((node) => !canVote(node))];
     const count = Math.min(FIRST_MEMBER_COUNT, possible.length);

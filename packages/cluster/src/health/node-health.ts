@@ -57,8 +57,7 @@ export class NodeHealth implements NodePart {
   }
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
-    [TOPICS.health]: (content) =>
-      healthReportCodec.encode(content.length === 0 ? this.report : { ...this.report, obstacle: this.#findObstacle() }),
+    [TOPICS.health]: () => healthReportCodec.encode(this.report),
   };
 
   get report(): HealthReport {
@@ -67,6 +66,7 @@ export class NodeHealth implements NodePart {
       cpuShare: this.#meter.meanOf("cpuShare"),
       isDiskStalled: this.#meter.isDiskStalled,
       avoidsLeading: this.#probation.reason !== "",
+      obstacle: this.#findObstacle(),
     };
   }
 

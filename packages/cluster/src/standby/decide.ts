@@ -248,9 +248,7 @@ function propose(
   const continued = isViable ? continueDecision(context, unfinished, siteSurvey, request) : null;
   if (continued !== null) return continued;
   const earlier =
-    unfinished !== undefined && surveys.every(({ opened }) => opened !== undefined)
-      ? listEarlier(surveys, recorded?.site === site ? recorded : null, base)
-      : undefined;
+    unfinished !== undefined ? listEarlier(surveys, recorded?.site === site ? recorded : null, base) : undefined;
   const isExplained = (timeline: TimelineId): boolean =>
     [base, ...(earlier ?? [])].some((each) => isSameTimeline(each, timeline));
   const isOtherTimeline = record !== null && record.timeline.number >= base.number && !isExplained(record.timeline);
@@ -265,7 +263,7 @@ function propose(
     arbiter,
     marks: record !== null && isSameTimeline(record.timeline, base) ? record.marks : [],
     isConfirmed: request.isForced,
-    isRetry: (unfinished !== undefined && earlier === undefined) || isOtherTimeline,
+    isRetry: isOtherTimeline,
     lockPauseMs: request.lockPauseMs,
     acceptsLoss: request.acceptsLoss,
     revision: wallMs > 0 && wallMs < WALL_MS_MAX ? Math.floor(wallMs) * 1_000 : 0,

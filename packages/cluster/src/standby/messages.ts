@@ -27,7 +27,7 @@ import { membersField, membershipField } from "@quorate/placement";
 /**
  * The topics of the node requests for a standby site, besides `TOPICS.standby` of the placement:
  *
- * - `survey`: what the node could contribute to a failover (`surveyCodec`). The request is `WITH_OPENED`, or empty.
+ * - `survey`: what the node could contribute to a failover (`surveyCodec`). The request is `WITH_OPENED`.
  * - `detach`: makes the node take part in a failover (`decisionCodec`, `detachedCodec`).
  * - `failover`: lets the node decide on a failover to its site (`failoverCodecs`).
  * - `fallBack`: allows the node to continue without the standby (`forceCodec`).
@@ -44,7 +44,7 @@ export const STANDBY_TOPICS = {
   tryArbiter: "try-arbiter",
 } as const;
 
-/** Asks for `Survey.opened`. Releases before 0.4.0 ignore this request, and cannot decode that field. */
+/** The content of a request `survey`. Without it, a node of 0.8.0 leaves out `Survey.opened`. */
 export const WITH_OPENED: Uint8Array = Uint8Array.of(1);
 
 export interface TimelineId {
@@ -77,7 +77,7 @@ export interface Decision {
   readonly acceptsLoss: boolean;
   /** See `TimelineStart.revision`. */
   readonly revision: number;
-  /** Only if it replaces an unfinished failover, and no participant runs a release before 0.4.0 (standby rule 16). */
+  /** Only if it replaces an unfinished failover (standby rule 16). Decisions that were stored before 0.4.0 lack it even then. */
   readonly earlier?: readonly EarlierFailover[] | undefined;
 }
 
@@ -124,8 +124,8 @@ export interface Survey {
   /** The failover for which the node pauses; null if it does not. */
   readonly pausedFor: Decision | null;
   readonly holdings: NodeHoldings;
-  /** The failover that has opened the node's timeline, if it took part. Missing in releases before 0.4.0. */
-  readonly opened?: { readonly decision: Decision; readonly outcome: Outcome } | null | undefined;
+  /** The failover that has opened the node's timeline, if it took part. */
+  readonly opened: { readonly decision: Decision; readonly outcome: Outcome } | null;
 }
 
 /** A participant's part in a failover. It stores this in its identity, and answers `detach` with it. */
@@ -272,9 +272,7 @@ export const surveyCodec: Codec<Survey> = messageCodec(
     timeline: timelineField,
     pausedFor: nullable(decisionField),
     holdings: holdingsField,
-    opened: optionalField(
-      nullable(objectField<NonNullable<Survey["opened"]>>({ decision: decisionField, outcome: outcomeField })),
-    ),
+    opened: nullable(objectField<NonNullable<Survey["opened"]>>({ decision: decisionField, outcome: outcomeField })),
   }),
 );
 

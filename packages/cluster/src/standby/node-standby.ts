@@ -141,14 +141,8 @@ export class NodeStandby implements NodePart {
   }
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
-    [TOPICS.standby]: (content) => {
-      const report = this.#report();
-      return standbyReportCodec.encode(content.length === 0 ? { ...report, lacksArbiter: undefined } : report);
-    },
-    [STANDBY_TOPICS.survey]: async (content) => {
-      const survey = await this.#started.failover.survey();
-      return surveyCodec.encode(content.length === 0 ? { ...survey, opened: undefined } : survey);
-    },
+    [TOPICS.standby]: () => standbyReportCodec.encode(this.#report()),
+    [STANDBY_TOPICS.survey]: async () => surveyCodec.encode(await this.#started.failover.survey()),
     [STANDBY_TOPICS.detach]: async (content) =>
       detachedCodec.encode(await this.#started.failover.detach(decodeContent(decisionCodec, content))),
     [STANDBY_TOPICS.failover]: async (content) => {

@@ -289,11 +289,11 @@ export class NodeWatch implements HeardNodes {
    * makes the heartbeats of both frequent, so they need not agree on the members of any group.
    */
   #choosePace(node: number, isClose: boolean, nowMs: number): "frequent" | "rare" | "skip" {
-    const { options, directory } = this.#context;
+    const { options } = this.#context;
     const peer = this.#heard.get(node);
     if (peer === undefined) return "frequent";
     const { isDistant, allowedRareMs } = peer;
-    peer.setDistant(!isClose && directory.announcementOf(node, peer.from.incarnation)?.rareHeartbeats === true, nowMs);
+    peer.setDistant(!isClose, nowMs);
     if (peer.isDistant !== isDistant) this.version += 1;
     const allowsRare =
       peer.isDistant && peer.isAlive && peer.hasConfirmed && peer.knownVersion === this.#ownClaims.version;

@@ -72,7 +72,6 @@ export interface Details extends Omit<DetailsWanted, "kind"> {
 
 /**
  * Requests bytes of the files of a snapshot, damaged or not, to mend the sender's own (rule 58). Slot 0 means the newest.
- * Only for peers that announce `lendsBytes`.
  */
 export interface BytesWanted {
   readonly kind: "bytes-wanted";

@@ -139,9 +139,9 @@ export interface Announcement {
   readonly diskFull: boolean;
   /** Set if the disk may be full once the batches on their way have arrived. */
   readonly diskLow?: true;
-  /** Set if the disk is full only until its checkpoints have ended. Releases before 0.8.0 never set it. */
+  /** Set if the disk is full only until its checkpoints have ended. */
   readonly regainsSpace?: true;
-  /** Set if the disk is full, but checkpoints will regain what the log writes. Releases before 0.7.0 never set it. */
+  /** Set if the disk is full, but checkpoints will regain what the log writes. */
   readonly regainsLog?: true;
   /** Set if the disk is full, and has used most of its margin but not all. */
   readonly diskStrained?: true;
@@ -157,15 +157,15 @@ export interface Announcement {
     /** The timelines that their folders may have. */
     readonly kept: readonly { readonly number: number; readonly id: number }[];
   };
-  /** See `Timelines.clusterId`. Absent while the node belongs to no cluster, and in older releases. */
+  /** See `Timelines.clusterId`. Absent while the node belongs to no cluster. */
   readonly clusterId?: number;
   /** See `HostOptions.nodeJs`. */
   readonly nodeJs?: string;
-  /** Set if the node can decode `NodeHeartbeat.allowsRare`. Older releases cannot. */
+  /** Always set. Without it, a peer of 0.8.0 would never send `NodeHeartbeat.allowsRare`. */
   readonly rareHeartbeats?: true;
-  /** Set if the node can decode `BytesWanted`. Older releases cannot. */
+  /** Always set. Without it, a peer of 0.8.0 would never send `BytesWanted`. */
   readonly lendsBytes?: true;
-  /** The interval of this node's heartbeats while all nodes are calm. Absent if it cannot decode `NodeHeartbeat.isCalm`. */
+  /** The interval of this node's heartbeats while all nodes are calm. Absent while it waits for an invitation. */
   readonly calmHeartbeatMs?: number;
 }
 

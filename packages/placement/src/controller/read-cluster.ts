@@ -7,10 +7,7 @@ import type { NodeReport, View, ViewedNode } from "../view.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-/**
- * The content of a request `standby` or `health` that asks for the optional fields of the answer. Releases up to 0.7.0
- * ignore it, and cannot decode those fields.
- */
+/** The content of a request `standby` or `health`. Without it, a node of 0.8.0 leaves out the last field of the answer. */
 export const WITH_NEW_FIELDS: Uint8Array = Uint8Array.of(1);
 
 /**

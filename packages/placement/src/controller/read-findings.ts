@@ -77,7 +77,7 @@ async function readLinks(nodes: readonly number[], linked: NodeSets, ask: AskNod
   return new Links(await collect(measuring, roundTripCodecs.answer, measure), peers);
 }
 
-/** Leaves out a node that is down, which shows in its missing report, and one whose release lacks the topic. */
+/** Leaves out a node that is down, which shows in its missing report. */
 async function collect<T>(
   nodes: readonly number[],
   codec: Codec<T>,

@@ -3,7 +3,7 @@ import { healthReportCodec } from "../messages/node-health.ts";
 import type { HealthReport, View, ViewedNode } from "../view.ts";
 import { type AskNode, TOPICS, WITH_NEW_FIELDS } from "./read-cluster.ts";
 
-/** Returns null if the node does not answer, or runs a release that does not know the request. */
+/** Returns null if the node does not answer. */
 export async function askHealth(ask: AskNode, node: number): Promise<HealthReport | null> {
   try {
     return healthReportCodec.decode(await ask(node, TOPICS.health, WITH_NEW_FIELDS));

@@ -41,8 +41,7 @@ export class RoundTripMeter {
       const sentMs = this.#clock.nowMs();
       const answer = this.#ask(node, TOPICS.echo, new Uint8Array(0)).then(
         () => true,
-        // Older releases refuse the topic, which is an answer, too.
-        (error: { readonly code?: string }) => error.code === "BAD_COMMAND",
+        () => false,
       );
       if (!(await Promise.race([answer, limit]))) break;
       fastestMs = Math.min(fastestMs, this.#clock.nowMs() - sentMs);

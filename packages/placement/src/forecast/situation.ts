@@ -4,8 +4,8 @@ import type { Members } from "@quorate/paxos";
 import { type GroupState, groupsOf, MAIN_GROUP } from "../groups.ts";
 import type { StandbyGroupReport, StandbyReport } from "../messages/standby-report.ts";
 import { Links } from "../sites/links.ts";
-import { type HealthReport, NO_MEMBERSHIP, type View, type ViewedNode } from "../view.ts";
-import { describeObstacles, findWriteObstacle, isShortage, type WriteObstacle } from "./write-obstacle.ts";
+import { type HealthReport, NO_MEMBERSHIP, type View } from "../view.ts";
+import { describeObstacles, isShortage, type WriteObstacle } from "./write-obstacle.ts";
 
 export interface NodeSituation {
   readonly node: number;
@@ -65,20 +65,13 @@ export function situationOf(view: View, findings: Findings = {}): Situation {
       const { node, site, incarnation, report } = viewed;
       const { lacksArbiter, permit } = readArbiterAndPermit(standbyReports?.get(node));
       const isUp = report?.incarnation === incarnation;
-      const obstacle = readObstacle(viewed, findings.health?.get(node));
+      // Without the node's health, its report still tells whether the disk is full.
+      const health = findings.health?.get(node) ?? viewed.health;
+      const obstacle = health?.obstacle ?? (report?.diskFull === true ? "disk-full" : "none");
       return { node, site, isUp, obstacle, permit, lacksArbiter: lacksArbiter || withoutArbiter.includes(node) };
     });
   const groups = [...numbers].map((group) => readGroup(group, reported.get(group), standbyReports));
   return { standby: view.standby, nodes, groups, links };
-}
-
-/** Releases up to 0.7.0 report full memory and each passing shortage as a full disk, which is the worse answer. */
-function readObstacle({ report, health: viewed }: ViewedNode, found: HealthReport | undefined): WriteObstacle {
-  const health = found ?? viewed;
-  const isDiskStalled = health?.isDiskStalled === true;
-  return (
-    health?.obstacle ?? findWriteObstacle({ isDiskStalled, isDiskFull: report?.diskFull === true, isMemoryFull: false })
-  );
 }
 
 export function readArbiterAndPermit(

@@ -7,7 +7,6 @@ import {
   messageCodec,
   nameField,
   objectField,
-  optionalField,
 } from "@quorate/base";
 import type { StandbyProgress } from "@quorate/paxos";
 import { SENTENCE_LENGTH_MAX } from "./step.ts";
@@ -29,8 +28,8 @@ export interface StandbyReport {
   readonly problem: string;
   /** The groups that it leads. They count as `catching-up` until the arbiter has stored that they are in sync. */
   readonly groups: readonly StandbyGroupReport[];
-  /** Whether its last use of the arbiter has failed. See `WITH_NEW_FIELDS`. */
-  readonly lacksArbiter?: boolean | undefined;
+  /** Whether its last use of the arbiter has failed. */
+  readonly lacksArbiter: boolean;
 }
 
 const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
@@ -52,6 +51,6 @@ export const standbyReportCodec: Codec<StandbyReport> = messageCodec(
       }),
       100_000,
     ),
-    lacksArbiter: optionalField(checkBoolean),
+    lacksArbiter: checkBoolean,
   }),
 );

@@ -56,10 +56,7 @@ export class Lending {
 
   /** Reads the footers of the newest snapshots of `peers`, and leaves out those that it cannot get. */
   findDonors(peers: readonly Sender[], findAbort: Donors["findAbort"], done: (donors: Donors) => void): void {
-    const { directory } = this.#context;
-    const nodes = peers.flatMap(({ node, incarnation }) =>
-      directory.announcementOf(node, incarnation)?.lendsBytes === true ? node : [],
-    );
+    const nodes = peers.map(({ node }) => node);
     const copies: RowCopy[] = [];
     /** By node: the slot of its snapshot, while it answers. The node is also the path of its parts. */
     const slots = new Map<number, number>();
