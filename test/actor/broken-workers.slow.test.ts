@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { actor, serveActors } from "@quorate/sdk";
-import { replyCodec } from "../../packages/actor/src/messages.ts";
 import { chooseWorker } from "../../packages/actor/src/rendezvous.ts";
 import { IS_ABRIDGED } from "../abridged.ts";
 import { seededRandom } from "../seeded-random.ts";
@@ -45,15 +44,9 @@ async function setUpFlaws(t) {
     network.listen(url, q.process, worker);
     return worker;
   };
-  /** An old caller ignores the field `activation`. */
-  const startCaller = (isOld = false) => {
+  const startCaller = () => {
     const client = cluster.connect();
-    const deliver = network.sendFrom(client.process);
-    const send = async (...request) => {
-      const { activation, ...reply } = replyCodec.decode(await deliver(...request));
-      return replyCodec.encode(isOld ? reply : { ...reply, activation });
-    };
-    const actors = client.actor(definition, { send });
+    const actors = client.actor(definition, { send: network.sendFrom(client.process) });
     return (key: string, timeoutMs = 30_000) => actors.at(key).call(1, { timeoutMs });
   };
   return { ...parts, flaws, loads, startWorker, startCaller };
@@ -97,7 +90,7 @@ for (let seed = 1; seed <= RUNS; seed++)
       leftMs = world.nowMs;
       await first.close();
     };
-    await Promise.all([use(startCaller()), use(startCaller(true)), changeWorkers()]);
+    await Promise.all([use(startCaller()), use(startCaller()), changeWorkers()]);
     for (const all of sums.values())
       assert.deepEqual(
         all.toSorted((one, other) => one - other),
@@ -105,37 +98,33 @@ for (let seed = 1; seed <= RUNS; seed++)
       );
   });
 
-for (const isOld of [false, true]) {
-  const callers = isOld ? "old callers" : "new callers";
+test("an actor comes back from a home that cannot load it, and moves once that is mended", async (t) => {
+  const { world, startWorker, startCaller, flaws, loads } = await setUpFlaws(t);
+  const add = startCaller();
+  const useFor = async (leases: number) => {
+    for (let lease = 0; lease < leases; lease++) await add(KEY_OF_B).then(() => world.sleep(SESSION_MS));
+  };
+  await startWorker("a");
+  await useFor(1);
+  await startWorker("b", "throws");
+  await useFor(20);
+  assert.deepEqual(loads, ["a", "b", "a"]);
+  flaws.set("b", "none");
+  await useFor(20);
+  assert.deepEqual(loads, ["a", "b", "a", "b"]);
+});
 
-  test(`an actor comes back from a home that cannot load it, and moves once that is mended: ${callers}`, async (t) => {
-    const { world, startWorker, startCaller, flaws, loads } = await setUpFlaws(t);
-    const add = startCaller(isOld);
-    const useFor = async (leases: number) => {
-      for (let lease = 0; lease < leases; lease++) await add(KEY_OF_B).then(() => world.sleep(SESSION_MS));
-    };
-    await startWorker("a");
-    await useFor(1);
-    await startWorker("b", "throws");
-    await useFor(20);
-    assert.deepEqual(loads, ["a", "b", "a"]);
-    flaws.set("b", "none");
-    await useFor(20);
-    assert.deepEqual(loads, ["a", "b", "a", "b"]);
-  });
-
-  test(`if no worker can load an actor, each tries once, and the call gets the error: ${callers}`, async (t) => {
-    const { startWorker, startCaller, flaws, loads } = await setUpFlaws(t);
-    for (const name of "abc") await startWorker(name, "throws");
-    const add = startCaller(isOld);
-    for (let call = 0; call < 2; call++) {
-      await assert.rejects(add("k", 0), { code: "ACTOR_FAILED", outcome: "not-applied", message: /wrong password/ });
-      assert.deepEqual(loads.splice(0).sort(), ["a", "b", "c"]);
-    }
-    flaws.set("c", "none");
-    assert.equal(await add("k"), 1);
-  });
-}
+test("if no worker can load an actor, each tries once, and the call gets the error", async (t) => {
+  const { startWorker, startCaller, flaws, loads } = await setUpFlaws(t);
+  for (const name of "abc") await startWorker(name, "throws");
+  const add = startCaller();
+  for (let call = 0; call < 2; call++) {
+    await assert.rejects(add("k", 0), { code: "ACTOR_FAILED", outcome: "not-applied", message: /wrong password/ });
+    assert.deepEqual(loads.splice(0).sort(), ["a", "b", "c"]);
+  }
+  flaws.set("c", "none");
+  assert.equal(await add("k"), 1);
+});
 
 test("a load that outlasts a call is named in its error, and costs no later call", async (t) => {
   const { world, startWorker, startCaller } = await setUpFlaws(t);

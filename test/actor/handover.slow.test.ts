@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replyCodec, requestCodec } from "../../packages/actor/src/messages.ts";
+import { replyCodec } from "../../packages/actor/src/messages.ts";
 import { chooseWorker } from "../../packages/actor/src/rendezvous.ts";
 import { SESSION_MS, setUp } from "./setup.ts";
 
@@ -9,7 +9,7 @@ const KEYS = Array.from({ length: 12 }, (_, index) => `k${index}`);
 const KEY_OF_B = KEYS.find((key) => chooseWorker([A, B], key) === B);
 
 /** Starts the worker at A. Its counters record when they are loaded, and must never be loaded twice at once. */
-async function setUpHandover(t, isOld: boolean, handleMs = 1) {
+async function setUpHandover(t, handleMs = 1) {
   const loads = [];
   const loaded = new Set();
   const parts = await setUp(t, {
@@ -31,10 +31,7 @@ async function setUpHandover(t, isOld: boolean, handleMs = 1) {
   const startCaller = (intercept = (_url: string): Promise<Uint8Array> | null => null) => {
     const client = cluster.connect();
     const deliver = network.sendFrom(client.process);
-    const send = (url, bytes, signal) => {
-      const { prefers: _prefers, ...oldRequest } = requestCodec.decode(bytes);
-      return intercept(url) ?? deliver(url, isOld ? requestCodec.encode(oldRequest) : bytes, signal);
-    };
+    const send = (url, bytes, signal) => intercept(url) ?? deliver(url, bytes, signal);
     const actors = client.actor(definition, { send });
     return { client, add: (key = KEY_OF_B) => actors.at(key).call(1) };
   };
@@ -47,71 +44,66 @@ async function setUpHandover(t, isOld: boolean, handleMs = 1) {
 
 const noRoute = () => Promise.reject(new Error("no route"));
 
-for (const isOld of [false, true]) {
-  const callers = isOld ? "callers that name no preference" : "callers that name their preference";
+test("added workers get their share gradually, and each actor moves once", async (t) => {
+  const { startWorker, startCaller, repeat, ownerOf, loads, errors } = await setUpHandover(t);
+  const { add } = startCaller();
+  let sum = 0;
+  const addToAll = async () =>
+    assert.deepEqual(new Set(await Promise.all(KEYS.map((key) => add(key)))), new Set([++sum]));
+  await addToAll();
+  await Promise.all([startWorker("b"), startWorker("c")]);
+  await repeat(15, addToAll);
+  const homes = KEYS.map((key) => chooseWorker([A, B, C], key));
+  assert.deepEqual(await Promise.all(KEYS.map((key) => ownerOf(key))), homes);
+  const moves = loads.slice(KEYS.length);
+  assert.equal(moves.length, homes.filter((home) => home !== A).length);
+  assert.ok(moves.at(-1).atMs - moves[0].atMs > SESSION_MS);
+  assert.deepEqual(errors, []);
+});
 
-  test(`added workers get their share gradually, and each actor moves once: ${callers}`, async (t) => {
-    const { startWorker, startCaller, repeat, ownerOf, loads, errors } = await setUpHandover(t, isOld);
-    const { add } = startCaller();
-    let sum = 0;
-    const addToAll = async () =>
-      assert.deepEqual(new Set(await Promise.all(KEYS.map((key) => add(key)))), new Set([++sum]));
-    await addToAll();
-    await Promise.all([startWorker("b"), startWorker("c")]);
-    await repeat(15, addToAll);
-    const homes = KEYS.map((key) => chooseWorker([A, B, C], key));
-    assert.deepEqual(await Promise.all(KEYS.map((key) => ownerOf(key))), homes);
-    const moves = loads.slice(KEYS.length);
-    assert.equal(moves.length, homes.filter((home) => home !== A).length);
-    assert.ok(moves.at(-1).atMs - moves[0].atMs > SESSION_MS);
-    assert.deepEqual(errors, []);
-  });
+test("an actor whose mailbox is never empty moves between two messages", async (t) => {
+  const { startWorker, startCaller, repeat, ownerOf, loads } = await setUpHandover(t, 100);
+  const sums = [await startCaller().add()];
+  await startWorker("b");
+  const busy = [startCaller(), startCaller(), startCaller()];
+  await Promise.all(busy.map(({ add }) => repeat(5, async () => sums.push(await add()), 1)));
+  assert.deepEqual(
+    sums,
+    sums.map((_, index) => index + 1),
+  );
+  assert.deepEqual([await ownerOf(), loads.length], [B, 2]);
+});
 
-  test(`an actor whose mailbox is never empty moves between two messages: ${callers}`, async (t) => {
-    const { startWorker, startCaller, repeat, ownerOf, loads } = await setUpHandover(t, isOld, 100);
-    const sums = [await startCaller().add()];
-    await startWorker("b");
-    const busy = [startCaller(), startCaller(), startCaller()];
-    await Promise.all(busy.map(({ add }) => repeat(5, async () => sums.push(await add()), 1)));
-    assert.deepEqual(
-      sums,
-      sums.map((_, index) => index + 1),
-    );
-    assert.deepEqual([await ownerOf(), loads.length], [B, 2]);
-  });
+test("an actor stays while one of its callers cannot reach the new worker", async (t) => {
+  const { startWorker, startCaller, repeat, ownerOf, loads } = await setUpHandover(t);
+  let isWalled = true;
+  const both = [startCaller(), startCaller((url) => (isWalled && url === B ? noRoute() : null))];
+  const addByBoth = () => Promise.all(both.map(({ add }) => add()));
+  await addByBoth();
+  await startWorker("b");
+  await repeat(40, addByBoth);
+  assert.equal(loads.length, 1);
+  isWalled = false;
+  await repeat(50, addByBoth);
+  assert.deepEqual([await ownerOf(), loads.length], [B, 2]);
+});
 
-  test(`an actor stays while one of its callers cannot reach the new worker: ${callers}`, async (t) => {
-    const { startWorker, startCaller, repeat, ownerOf, loads } = await setUpHandover(t, isOld);
-    let isWalled = true;
-    const both = [startCaller(), startCaller((url) => (isWalled && url === B ? noRoute() : null))];
-    const addByBoth = () => Promise.all(both.map(({ add }) => add()));
-    await addByBoth();
-    const { worker } = await startWorker("b");
-    await repeat(40, addByBoth);
-    assert.equal(loads.length, 1);
-    isWalled = false;
-    if (isOld) await worker.close().then(() => startWorker("b"));
-    await repeat(50, addByBoth);
-    assert.deepEqual([await ownerOf(), loads.length], [B, 2]);
-  });
+test("a caller that has not heard of the new worker is still served", async (t) => {
+  const { world, cluster, startWorker, startCaller, repeat, loads } = await setUpHandover(t);
+  const { client, add } = startCaller();
+  await add();
+  world.cut(client, cluster.nodes);
+  await startWorker("b");
+  await repeat(15, add);
+  assert.equal(loads.length, 1);
+});
 
-  test(`a caller that has not heard of the new worker is still served: ${callers}`, async (t) => {
-    const { world, cluster, startWorker, startCaller, repeat, loads } = await setUpHandover(t, isOld);
-    const { client, add } = startCaller();
-    await add();
-    world.cut(client, cluster.nodes);
-    await startWorker("b");
-    await repeat(15, add);
-    assert.equal(loads.length, isOld ? 2 : 1);
-  });
-
-  test(`if the new worker refuses, the actor comes back without a failed call, and stays: ${callers}`, async (t) => {
-    const { startWorker, startCaller, repeat, ownerOf, loads } = await setUpHandover(t, isOld);
-    const refusal = replyCodec.encode({ kind: "retry", code: "NO_WORKER", reason: "closed", mayBeSaved: false });
-    const { add } = startCaller((url) => (url === B ? Promise.resolve(refusal) : null));
-    await add();
-    await startWorker("b");
-    await repeat(20, add);
-    assert.deepEqual([await ownerOf(), loads.length], [A, 2]);
-  });
-}
+test("if the new worker refuses, the actor comes back without a failed call, and stays", async (t) => {
+  const { startWorker, startCaller, repeat, ownerOf, loads } = await setUpHandover(t);
+  const refusal = replyCodec.encode({ kind: "retry", code: "NO_WORKER", reason: "closed", mayBeSaved: false });
+  const { add } = startCaller((url) => (url === B ? Promise.resolve(refusal) : null));
+  await add();
+  await startWorker("b");
+  await repeat(20, add);
+  assert.deepEqual([await ownerOf(), loads.length], [A, 2]);
+});

@@ -30,7 +30,7 @@ test("a restored copy reaches neither the actors nor the services of the origina
   assert.deepEqual(web.addresses, []);
   assert.deepEqual((await discover(client, "web")).addresses, ["production:80"]);
 
-  // As in the backup of an older release, this announcement names no cluster.
+  // As in a backup from before 0.7.0, this announcement names no cluster.
   await q.kv.put(`quorate/services/quorate.actors.counters/${url}`, "");
   const counter = q.actor(definition, { send: network.sendFrom(q.process) }).at("k");
   await assert.rejects(counter.call(1000, { timeoutMs: 500 }), { code: "NO_WORKER", message: /another cluster/ });
@@ -39,7 +39,7 @@ test("a restored copy reaches neither the actors nor the services of the origina
   assert.equal(await call(0), 5);
 });
 
-test("a worker serves an older caller, which names no cluster", async (t) => {
+test("a worker serves a caller that names no cluster", async (t) => {
   const { cluster, definition, startWorker } = await setUp(t);
   const { worker } = await startWorker("a");
   const send = (_url, bytes) => {

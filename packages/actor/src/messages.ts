@@ -30,9 +30,9 @@ export interface CallRequest {
   readonly message: Uint8Array;
   /** The URL of a worker that has not answered this call, or that cannot activate the actor. */
   readonly unreachable?: string;
-  /** The first choice among the workers that the caller knows and reaches (actor rule 7). Callers before 0.7.0 send none. */
-  readonly prefers?: string;
-  /** The cluster of the caller (actor rule 6). Callers before 0.7.0 send none. */
+  /** The first choice among the workers that the caller knows and reaches (actor rule 7). Empty in a probe. */
+  readonly prefers: string;
+  /** The cluster of the caller (actor rule 6). Missing while the caller does not know it. */
   readonly clusterId?: number;
 }
 
@@ -51,7 +51,7 @@ export interface Refusal {
   readonly mayBeSaved: boolean;
   /**
    * The worker has `failed` to activate the actor for this call, or has `deferred` the attempt after an earlier failure
-   * (actor rule 8). Workers before 0.8.0 send none.
+   * (actor rule 8).
    */
   readonly activation?: "failed" | "deferred";
 }
@@ -70,7 +70,8 @@ export const requestCodec: Codec<CallRequest> = cbor((value) => {
     waitMs: expectCount(fields.waitMs),
     message: expectBytes(fields.message, VALUE_BYTES_MAX),
     ...(fields.unreachable === undefined ? {} : { unreachable: expectText(fields.unreachable, URL_LENGTH_MAX) }),
-    ...(fields.prefers === undefined ? {} : { prefers: expectText(fields.prefers, URL_LENGTH_MAX) }),
+    // The probes of 0.8.0 leave it out.
+    prefers: expectText(fields.prefers ?? "", URL_LENGTH_MAX),
     ...(fields.clusterId === undefined ? {} : { clusterId: expectCount(fields.clusterId) }),
   };
 });

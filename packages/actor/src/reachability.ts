@@ -54,7 +54,7 @@ export class Reachability {
   }
 }
 
-/** No actor can have this name, so a worker of any release refuses the request, and runs nothing. */
+/** No actor can have this name, so each worker refuses the request, and runs nothing. */
 function probeRequest(): Uint8Array {
   return requestCodec.encode({
     format: MESSAGE_FORMAT,
@@ -64,5 +64,6 @@ function probeRequest(): Uint8Array {
     isRepeat: false,
     waitMs: PROBE_TIMEOUT_MS,
     message: Uint8Array.of(0),
+    prefers: "",
   });
 }

@@ -2,7 +2,7 @@ import { xxh32 } from "@quorate/base";
 
 const encoder = new TextEncoder();
 
-/** Rendezvous hashing. Callers and workers of all releases must agree on the result. */
+/** Rendezvous hashing. Callers and workers must agree on the result, also during a rolling upgrade. */
 export function chooseWorker(urls: readonly string[], key: string): string | undefined {
   let best: string | undefined;
   let bestScore = -1;

@@ -20,8 +20,7 @@ export interface LiveData {
   readonly tables: LiveTables | null;
   /** The replicas of this node. The list is empty if the cluster has only the main group. */
   readonly replicas: readonly LiveReplica[];
-  /** Missing on nodes of older releases. */
-  readonly ranges?: LiveRanges;
+  readonly ranges: LiveRanges;
 }
 
 /** The ranges of the groups that one node leads, and the moves that it runs. */

@@ -8,7 +8,7 @@ import {
   type ReplyTo,
 } from "@quorate/machine";
 
-/** The method behind `watchQuery`. It is in no public interface, because users implement those in their mocks. */
+/** The method behind `watchQuery`. */
 export const WATCH_QUERY: unique symbol = Symbol.for("quorate.watchQuery");
 
 export interface WatchesQueries {

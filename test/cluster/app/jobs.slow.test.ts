@@ -95,7 +95,7 @@ test("a key names one job, waiting or failed, and leaves nothing behind", async 
   assert.deepEqual([await jobs.cancel("k"), await jobs.cancel("k"), await jobs.cancel("other")], [true, false, false]);
   assert.equal(await deleteJob(q.kv, "mails", await jobs.add(1, { key: "k" }), {}), "done");
 
-  // A worker of an earlier release deletes only the job.
+  // The data of earlier releases has labels whose job is gone.
   await q.kv.delete(new JobKeys("mails").jobKey(jobName(await jobs.add(1, { key: "k" }))));
   assert.equal(await jobs.cancel("k"), false);
   assert.deepEqual(await keysIn(q), [new JobKeys("mails").counter]);

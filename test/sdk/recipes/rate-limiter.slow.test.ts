@@ -30,18 +30,10 @@ test("a limiter for each request, in many processes, counts exactly with about o
     assert.ok(transactions <= 2 * 60 + 20, `${transactions} reads and writes`);
   });
 
-  await t.test("a client of an older release takes capacity between the read and the write", async () => {
-    assert.equal(await burst("cat", 1, newProcess), 1);
-    let count = 0;
-    const transaction = () => {
-      if (++count === 2) {
-        void kv.put("quorate/rates/cat/turn", "");
-        void kv.put("quorate/rates/cat/grants/7", "98");
-      }
-      return kv.transaction();
-    };
-    const racing = { kv: { transaction } } as unknown as Quorate;
-    assert.equal(await burst("cat", 5, () => racing), 1);
+  await t.test("grants count that an earlier release has stored with an empty turn", async () => {
+    await kv.put("quorate/rates/cat/turn", "");
+    await kv.put("quorate/rates/cat/grants/7", "98");
+    assert.equal(await burst("cat", 5, newProcess), 2);
   });
 
   await t.test("callers that gave up have used nothing", async () => {

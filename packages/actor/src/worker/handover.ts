@@ -34,8 +34,8 @@ export class Handover {
   readonly #context: WorkerContext;
   /** By URL: when a caller last preferred this worker. */
   readonly #preferredAtMs = new Map<string, number>();
-  /** By URL: when a caller last failed to reach this worker, and how long that counts. */
-  readonly #failures = new Map<string, { readonly atMs: number; readonly endMs: number }>();
+  /** By URL: when a caller last failed to reach this worker. */
+  readonly #failedAtMs = new Map<string, number>();
   #redirects: Redirects | null = null;
   /** Doubles with each attempt, so that an actor that comes back stays ever longer. */
   #stayMs: number;
@@ -51,8 +51,8 @@ export class Handover {
   }
 
   noteRequest(request: CallRequest): void {
-    if (request.prefers !== undefined) remember(this.#preferredAtMs, request.prefers, this.#context.clock.nowMs());
-    if (request.unreachable !== undefined) this.#noteFailure(request.unreachable, request);
+    remember(this.#preferredAtMs, request.prefers, this.#context.clock.nowMs());
+    if (request.unreachable !== undefined) this.#noteFailure(request.unreachable);
   }
 
   noteAcquired(): void {
@@ -69,8 +69,8 @@ export class Handover {
     const nowMs = clock.nowMs();
     if (home.url === url || nowMs < home.seenAtMs + SETTLE_LEASES * leaseMs) return false;
     if (nowMs < this.#acquiredAtMs + this.#stayMs) return false;
-    const failure = this.#failures.get(home.url);
-    if (failure !== undefined && failure.atMs >= home.absentAtMs && nowMs < failure.endMs) return false;
+    const failedAtMs = this.#failedAtMs.get(home.url) ?? -Infinity;
+    if (failedAtMs >= home.absentAtMs && nowMs < failedAtMs + OBJECTION_LEASES * leaseMs) return false;
     // Callers get one lease to learn of the home.
     const sinceMs = Math.max(home.seenAtMs + leaseMs, nowMs - OBJECTION_LEASES * leaseMs);
     return [...this.#preferredAtMs].every(([preferred, atMs]) => preferred === home.url || atMs < sinceMs);
@@ -90,22 +90,18 @@ export class Handover {
     const { url, calls } = redirects;
     const callId = callIdOf(request);
     if (calls.has(callId)) {
-      this.#noteFailure(url, request);
+      this.#noteFailure(url);
       return null;
     }
-    if (request.unreachable === url || (request.prefers ?? url) !== url) return null;
+    if (request.unreachable === url || request.prefers !== url) return null;
     // The home is about to acquire the actor. From then on, the machine names the owner.
     if (calls.size === 0) redirects.endMs = this.#context.clock.nowMs() + this.#context.leaseMs;
     calls.add(callId);
     return url;
   }
 
-  #noteFailure(url: string, request: CallRequest): void {
-    const { clock, leaseMs } = this.#context;
-    const atMs = clock.nowMs();
-    // A caller without `prefers` reports a failure only once, however long it lasts.
-    const isLasting = request.prefers === undefined || this.#failures.get(url)?.endMs === Infinity;
-    remember(this.#failures, url, { atMs, endMs: isLasting ? Infinity : atMs + OBJECTION_LEASES * leaseMs });
+  #noteFailure(url: string): void {
+    remember(this.#failedAtMs, url, this.#context.clock.nowMs());
   }
 }
 
@@ -113,8 +109,8 @@ export function callIdOf({ call }: CallRequest): string {
   return `${call.caller}-${call.number}`;
 }
 
-function remember<T>(byUrl: Map<string, T>, url: string, value: T): void {
+function remember(byUrl: Map<string, number>, url: string, atMs: number): void {
   byUrl.delete(url);
-  byUrl.set(url, value);
+  byUrl.set(url, atMs);
   if (byUrl.size > URLS_MAX) byUrl.delete(byUrl.keys().next().value!);
 }

@@ -3,7 +3,7 @@
  *
  * 1. The calls that waited for the activation get its error as `retry`, so their callers try the other workers.
  * 2. A later call is deferred: it gets `retry` at once. Only if it comes back does this worker try again.
- * 3. A call that keeps coming back after a failure gets the error as `failed`. That ends it for callers of any release.
+ * 3. A call that keeps coming back after a failure gets the error as `failed`. That ends it if the other workers are unreachable.
  *
  * Safety depends on nothing here: no refused call has reached `handle`.
  */

@@ -1,4 +1,4 @@
-/** Says what ends the shortage of a node whose `ReplicaReport` shows a full disk. Earlier releases report no figures. */
+/** Says what ends the shortage of a node whose `ReplicaReport` shows a full disk. */
 export function adviseOnFullDisk(report: Readonly<Record<string, unknown>>): string {
   const remedy = describeRemedy(report);
   if (report["diskExhausted"] !== 1) return remedy;
@@ -13,8 +13,7 @@ function describeRemedy(report: Readonly<Record<string, unknown>>): string {
   if (diskRemedy === "wait" || diskBytesToDelete === 0)
     return `its checkpoints are freeing space. If that happens often, ${add}`;
   const amount = showRoundedUp(diskBytesToDelete);
-  if (diskRemedy === "delete" || diskRemedy === undefined)
-    return `delete ${amount} of the data that it stores, or ${add}`;
+  if (diskRemedy === "delete") return `delete ${amount} of the data that it stores, or ${add}`;
   return `${add}. Stores and some state machines cannot delete on a full disk, so deletes help only if you have ${amount} of other data`;
 }
 

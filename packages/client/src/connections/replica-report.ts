@@ -6,9 +6,9 @@ export interface ReplicaReport {
   readonly cluster: string;
   /** The data centre of the node; missing if it is not set. */
   readonly site?: string;
-  /** The release that the node runs, such as `0.2.0`. Earlier releases do not report it. */
+  /** The release that the node runs, such as `0.9.0`. */
   readonly version?: string;
-  /** The version of Node.js that runs the node, such as `24.1.0`. Earlier releases do not report it. */
+  /** The version of Node.js that runs the node, such as `24.1.0`. */
   readonly nodeJs?: string;
   /**
    * `forming`: the node waits for the other nodes of a new cluster. `formed`: its cluster is
@@ -19,7 +19,7 @@ export interface ReplicaReport {
   readonly logBytes: number;
   /** Size of the log in bytes, with the reserved disk space. */
   readonly logDiskBytes: number;
-  /** Size of the newest snapshots of all groups. Earlier releases lack this field and the next six. */
+  /** Size of the newest snapshots of all groups. A node that is starting lacks this field and the next six. */
   readonly dataBytes?: number;
   /** An estimate of the memory that rooms and keyspaces take, without those that must stay in memory. */
   readonly cacheBytes?: number;
@@ -178,7 +178,7 @@ export interface ReplicaReport {
   readonly clockProblems?: string;
   /** The peers to which this node has failed to connect for 5 s, one line for each, with the address and the last error. */
   readonly unreachablePeers?: string;
-  /** The ids of those peers, in the same order, separated by spaces. Releases up to 0.7.0 do not report it. */
+  /** The ids of those peers, in the same order, separated by spaces. */
   readonly unreachableNodes?: string;
   /** The peers whose host names do not resolve on this node, one line for each. */
   readonly unresolvedPeers?: string;

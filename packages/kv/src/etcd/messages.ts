@@ -99,7 +99,7 @@ export type ImportedSpan = readonly [from: number, to: number];
 
 export type EtcdQuery =
   | { readonly kind: "read"; readonly operation: EtcdOperation }
-  /** Short for the `read` of one key without options. Older nodes lack it, so it is only for the local replica. */
+  /** Short for the `read` of one key without options. */
   | { readonly kind: "get"; readonly key: string }
   | { readonly kind: "status" }
   | { readonly kind: "leases" }

@@ -1,5 +1,5 @@
 /**
- * Recognizes the records that Quorate's recipes write in order to get work done. Clients of all releases send them as
+ * Recognizes the records that Quorate's recipes write in order to get work done. Clients send them as
  * plain commands, so only their keys tell them from data.
  */
 import type { Command } from "./command.ts";

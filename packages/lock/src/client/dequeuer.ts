@@ -4,7 +4,7 @@
  * 1. If half of a timeout has passed and only one round trip is known, a `confirm` measures another. The first may have met a stall.
  * 2. About two round trips before its deadline, a claim becomes due.
  * 3. The due claims share one command `dequeue`, which spares those that the log has granted meanwhile.
- * 4. If the nodes do not know that command, the claims wait on, and are cancelled at their deadlines.
+ * 4. If that command fails, as before its version is in force, the claims wait on, and are cancelled at their deadlines.
  *
  * Safety depends on nothing here.
  */
@@ -21,7 +21,7 @@ import { RoundTrips } from "./round-trips.ts";
 const COMMANDS_MAX = 8;
 /** Timers fire about this late. */
 const TIMER_SLACK_MS = 2;
-/** The pause after a failed command, as with nodes that are not upgraded yet. */
+/** The pause after a failed command, as when its version is not in force yet. */
 const PAUSE_MS = 10_000;
 
 /** A waiting claim with a deadline. */
@@ -131,7 +131,7 @@ export class Dequeuer {
       );
       this.#noteDelay(dueMs);
     } catch {
-      // Each release refuses an unknown command with another code. The `cancel` at the deadline does the job instead.
+      // Whatever the error, the `cancel` at the deadline does the job instead.
       for (const waiter of waiters) waiter.state = "waiting";
       this.#pausedToMs = this.#clock.nowMs() + PAUSE_MS;
     }

@@ -2,8 +2,8 @@
  * Finds out why a lock is not granted, for the error at the deadline.
  *
  * 1. The log answers that the lock is busy. Without that answer, the cluster is at fault.
- * 2. Shortly before the deadline, the client describes the locks. That needs the same right as acquiring them, and
- *    nodes of all releases answer it. A claim that is granted earlier costs no read, and waiters share their reads.
+ * 2. Shortly before the deadline, the client describes the locks. That needs the same right as acquiring them.
+ *    A claim that is granted earlier costs no read, and waiters share their reads.
  * 3. At the deadline, the error waits briefly for that read. If it stays unanswered, the cluster has failed meanwhile.
  */
 import { type Clock, type Detail, QuorateError, type Reason, REASONS } from "@quorate/base";

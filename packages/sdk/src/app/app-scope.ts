@@ -1,9 +1,9 @@
 /**
- * Where a client keeps its idempotency keys and schedules. The text of its token decides: so nodes of any release
+ * Where a client keeps its idempotency keys and schedules. The text of its token decides: so nodes
  * enforce it by ordinary rights, and it never changes under a running client (see `ClientScope`).
  */
 
-/** Without a name, or in a client of release 0.3.0, only the places that all clients share are used. */
+/** Without a name, only the places that all clients share are used. */
 export interface AppScope {
   /** The application's name; empty if the token has none. */
   readonly name: string;

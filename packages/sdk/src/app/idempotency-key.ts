@@ -2,7 +2,7 @@
  * Turns the option `idempotencyKey` into the text that the nodes store.
  *
  * Invariants:
- * - Clients of all releases must agree on that text, so none of these encodings may change.
+ * - That text is stored with each result, so none of these encodings may change.
  * - A text that the nodes accept stands for itself, and a number for its digits. Any other key is hashed.
  * - A text that looks like a hash is hashed too, so it cannot collide with the key behind that hash.
  */

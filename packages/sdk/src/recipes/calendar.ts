@@ -68,7 +68,7 @@ export async function checkCalendar(
   const { calendars = [] } = last;
   const known = calendars.find((each) => each.cron === cron && each.timeZone === timeZone);
   if (known !== undefined) return hasCome(known) ? due : { isDue: false, last };
-  // Releases up to 0.2 record no calendar.
+  // A run that a release up to 0.2.0 has stored has no calendar.
   if (calendars.length === 0) return hasCome(sinceLastRun) ? due : begin({ ...last, calendars: [sinceLastRun] });
   // An edit must not drop a run that the old and the new calendar both miss.
   if (hasCome(sinceLastRun) && calendars.some(hasCome)) return due;

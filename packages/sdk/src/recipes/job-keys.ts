@@ -58,7 +58,7 @@ export class JobKeys {
     return `${this.#prefix}tries/${name}`;
   }
 
-  /** Exists if the worker of the last attempt has survived it. Workers of earlier releases ignore it. */
+  /** Exists if the worker of the last attempt has survived it. */
   reportedKey(name: string): string {
     return `${this.#prefix}reported/${name}`;
   }
@@ -68,15 +68,12 @@ export class JobKeys {
     return `${this.#prefix}label/${name}`;
   }
 
-  /**
-   * Exists as long as a claim on a job with this label, even if that job has been replaced or cancelled. Workers up to
-   * 0.7.0 neither write nor obey it.
-   */
+  /** Exists as long as a claim on a job with this label, even if that job has been replaced or cancelled. */
   runningKey(label: string): string {
     return `${this.#prefix}running/${label}`;
   }
 
-  /** Holds the name of the job that has this label. A worker of an earlier release leaves both keys behind. */
+  /** Holds the name of the job that has this label. In data that an earlier release has stored, that job may be gone. */
   indexKey(label: string): string {
     return `${this.#prefix}by-label/${label}`;
   }

@@ -14,7 +14,7 @@
  *
  * Invariants:
  * - A worker sleeps only while others hold all seats.
- * - Safety depends on nothing here: claims alone decide who runs a job. Workers up to 0.7.0 never sleep.
+ * - Safety depends on nothing here: claims alone decide who runs a job.
  */
 import { forwardAbort, hasCode } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";

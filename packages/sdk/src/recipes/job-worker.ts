@@ -87,9 +87,6 @@ const RETRY_MS_MAX = 3_600_000;
  */
 const ALONE_SINCE_ATTEMPT = 3;
 
-/** Outlasts the longest pause, and removes the key if a worker of an earlier release ends the job. */
-const REPORTED_TTL_MS = 24 * RETRY_MS_MAX;
-
 /** If workers compete for the oldest job, each chooses at random among up to this many jobs. */
 const CANDIDATES_MAX = new Knob("queues.candidatesMax", 64);
 
@@ -383,7 +380,7 @@ export class JobWorker<T> {
   }
 
   #report(name: string): Operation {
-    return operation.put(this.#keys.reportedKey(name), "", { ttlMs: REPORTED_TTL_MS });
+    return operation.put(this.#keys.reportedKey(name), "");
   }
 
   /** A full cluster still grants claims. So jobs that add data would use up their attempts, one job after the other. */

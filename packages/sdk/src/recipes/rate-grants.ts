@@ -110,7 +110,7 @@ export class RateGrants {
       const isSameKey = compare.createRevision(key, "=", turn.createRevision);
       steps.push(operation.transaction([isSameKey, ...isWithin(Number(turn.text))], counted));
     } else {
-      // Clients of older releases empty `turn`. The new count fails everybody who has read an earlier one.
+      // Earlier releases have stored an empty `turn`. The new count fails everybody who has read an earlier one.
       const restart = operation.put(key, String(FIRST_COUNT + (revision + 2) * GRANTED_MAX), lifetime);
       steps.push(operation.transaction([compare.modRevision(key, "=", turn.modRevision)], [restart, grant]));
     }

@@ -14,7 +14,7 @@ export function announcementKey(service: string, address: string): string {
   return `quorate/services/${service}/${address}`;
 }
 
-/** Empty while the cluster is unknown, and in releases before 0.7.0. Such an announcement counts everywhere. */
+/** Empty while the cluster is unknown, and in announcements that were stored before 0.7.0. Such an announcement counts everywhere. */
 export function announcementValue({ client }: KvConnection): string {
   const cluster = clusterOf(client);
   return cluster === null ? "" : CLUSTER_MARK + cluster.name;

@@ -178,7 +178,7 @@ class Change {
       if (added.some((name) => crew.failures.has(name))) throw crew.error("needs each store that it adds.");
       this.#requireQuorums({ epoch: epoch + 1, ring }, next);
     };
-    // Already here, because the first vote shuts out the clients of earlier releases.
+    // Already here, so that a change which cannot succeed leaves the markers as they are.
     if (highest()?.accepted === undefined) requireFeasible();
     const ballot = ballotAbove(highest(), crew.parts.newId());
     if (!(await this.#vote({ promised: ballot }))) return "outvoted";

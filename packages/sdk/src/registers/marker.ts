@@ -22,7 +22,7 @@ export interface Marker {
 }
 
 const HEAD_BYTES = 128;
-/** Clients of version 1 read only this head. They find a wrong N, so they neither count nor refill the store. */
+/** Every stored marker of version 2 begins with these bytes, so they must not change. */
 const HEAD = "refilling stores=0 id=ring void-from=".padEnd(HEAD_BYTES, "9");
 const VERSION_2 = `${HEAD} v2 `;
 /** All markers of version 2 and later are below this value. */

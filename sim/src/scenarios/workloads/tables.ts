@@ -211,7 +211,10 @@ function watchedQuery(client: VirtualClient, options: CallOptions): LiveTableQue
   return client.table(newRelease).at(CUT, options).query("byColor", { color: "red" });
 }
 
-/** Release 0.3.0 reads the layout as one key, and keeps up only the indexes whose state it knows. Null deletes. */
+/**
+ * Writes what stored logs have from release 0.3.0, which read the layout as one key, and kept up only the indexes whose state
+ * it knew. Null deletes.
+ */
 function writeAsOldClient(
   client: VirtualClient,
   tenant: string,

@@ -22,7 +22,7 @@ export const MISSING = "a";
 
 export interface IndexShape {
   readonly fields: readonly string[];
-  /** A `plain` index has no dates, and no records that lack its first field. Clients of 0.3.0 ignore the others. */
+  /** A `plain` index has no dates, and no records that lack its first field. It is the stored form of an index without a name. */
   readonly kind: "plain" | "named" | "unique";
 }
 
@@ -133,7 +133,7 @@ function isFieldList(fields: unknown): boolean {
   );
 }
 
-/** Clients of 0.3.0 count the head as an index. */
+/** The ids of stored layouts count the head as an index. */
 export function nextIdOf({ head, indexes }: Layout): number {
   return indexes.length + (head === null ? 1 : 2);
 }
@@ -143,7 +143,7 @@ export function isKeptUp({ state }: StoredIndex): boolean {
   return state !== "dropping" && state !== "dropped";
 }
 
-/** The name of a migration goes first. So a client of 0.3.0, which would misread such a record, cannot decode it. */
+/** The name of the migration goes first, if there is one. */
 export function encodeRecord({ row, migration }: StoredRecord): Uint8Array {
   return migration === "" ? encodeCbor(row) : concatenate([encodeCbor(migration), encodeCbor(row)]);
 }

@@ -145,7 +145,10 @@ export class TableKeeper {
     return { accesses, refusal: null };
   }
 
-  /** Whether `span` is how a client of 0.3.0 reads a layout that neither it nor this group can keep up (table rule 4). */
+  /**
+   * Whether `span` is how 0.3.0 reads a layout that neither it nor this group can keep up (table rule 4). Stored logs have
+   * such commits, and must replay to the same results.
+   */
   stopsOldWriter({ from, end }: Span): boolean {
     if (!from.endsWith(LAYOUT_KEY) || end !== `${from}\0` || !this.#isInForce) return false;
     const prefix = prefixOf(from);

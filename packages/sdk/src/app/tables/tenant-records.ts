@@ -199,7 +199,7 @@ export class TenantRecords {
     const layout = await this.layout();
     if (layout?.head?.migration === migration) return layout;
     const [first] = layout?.head ? [null] : (await this.reader.range({ prefix: RECORDS }, { limit: 1 })).entries;
-    // Nothing else says by which key an older client has stored its records.
+    // A tenant that 0.3.0 has stored has no head, so only its records say what its key is.
     if (first && decodeRecord(first.value) !== null) requireKeyField(tenant, first);
     const isNew = first === undefined && layout === null;
     if (!isNew && migration !== "") throw new Unprepared(tenant, null, false, this.writtenKeys);
@@ -208,7 +208,7 @@ export class TenantRecords {
     return { head, indexes: isNew ? built : (layout?.indexes ?? []) };
   }
 
-  /** Writes a layout. Clients of 0.3.0 would ignore some of it, so the nodes must then be able to watch over them. */
+  /** Writes a layout. Named indexes and migrations need a version of the log in which the replicas maintain them (table rule 1). */
   async writeLayout(store: KeyspaceInTransaction, layout: Layout): Promise<void> {
     const { keyspace, sender, options } = this.tenant;
     const old = await this.layout();

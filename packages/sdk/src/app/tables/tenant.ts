@@ -47,13 +47,13 @@ export interface Demands {
   /** The last of them, or an empty text. */
   readonly migration: string;
   /**
-   * Whether it has neither named indexes nor migrations, as the tables of 0.3.0. The methods of that release then keep
-   * their meaning: they read records as they are stored, store what the schema returns, and only warn of a likely mistake.
+   * Whether it has neither named indexes nor migrations. Reads then return records as they are stored, `put` stores what
+   * the schema returns, and a likely mistake causes only a warning.
    */
   readonly isBasic: boolean;
 }
 
-/** Clients read the layout as a range, because a read of its key marks a client of 0.3.0 (table rule 4). */
+/** Clients read the layout as a range, because replicas may block a commit that has read it as one key (table rule 4). */
 export const LAYOUT_RANGE: { readonly from: string; readonly end: string } = { from: LAYOUT_KEY, end: PROBE_KEY };
 const STEP_KEYS = new Knob("tables.stepKeys", 1_000);
 const demands = new WeakMap<AnyTable, Demands>();

@@ -80,7 +80,7 @@ async function readNeighbors(tenant: Tenant, selection: Selection): Promise<read
   return pages.flatMap(({ entries }) => entries.map(({ key }) => key));
 }
 
-/** A cursor does not name its index, because clients of all releases must understand it. */
+/** A cursor does not name its index, and its form must not change, because programs store cursors. */
 function checkCursor(tenant: Tenant, { index, fixed }: Selection, after: string, nearest: string | undefined): void {
   const field = index?.fields[fixed.length];
   if (field === undefined || nearest === undefined) return;
