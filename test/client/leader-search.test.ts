@@ -19,7 +19,7 @@ test("a reply ends the round, so that a former leader can be named again", () =>
   assert.equal(chosen(), 1);
 });
 
-test("a client that stays at one node follows the hint of a release that passes nothing on", () => {
+test("a client that stays at one node follows the hint of a node that has not reported the leaders yet", () => {
   const { calls, link, open, chosen, refuse } = setUp([], { staysAtOneNode: true });
   open(1);
   open(3, {});

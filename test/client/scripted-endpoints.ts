@@ -28,7 +28,7 @@ export function scriptedEndpoints(configured = [1, 2, 3], { group = 1, ...choice
     clock,
     link,
     ...createGroupLinks(group, { ...options, endpoints, LeaderFinder: group === 1 ? LeaderSearch : ReportedLeader }),
-    /** Without `leaders`, the node is of a release that reports none. */
+    /** Without `leaders`, the node has not reported them yet. */
     open(node: number, leaders?: Record<number, number>) {
       link(node).dial();
       const connection = nodes.at(node).open(configured);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { table, typed } from "@quorate/app";
-import { keyspaceCodecs, recordKeyOf } from "@quorate/kv";
+import { recordKeyOf } from "@quorate/kv";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { startCluster } from "../virtual-cluster.ts";
 
@@ -61,17 +61,9 @@ test("a page waits for a committed transaction that its group has not resolved",
   }
 });
 
-test("a page is complete if its node is old, its tenant is split, or its records are large", async (t) => {
-  const { cluster, own, ofAnn, move, countReads } = await start(t);
+test("a page is complete if its tenant is split, or its records are large", async (t) => {
+  const { own, ofAnn, move, countReads } = await start(t);
   const check = async () => assert.deepEqual([idsOf(await ofAnn.page()), await ofAnn.count()], [[1, 2, 3], 3]);
-  const { decode } = keyspaceCodecs.query;
-  const old = t.mock.method(keyspaceCodecs.query, "decode", (bytes) => {
-    if (decode(bytes).kind === "select") throw new TypeError("unknown kind");
-    return decode(bytes);
-  });
-  assert.ok((await countReads(check)) > 2);
-  old.mock.restore();
-  await cluster.world.sleep(5_000);
   await move("t", "", 2, 3);
   await move("t", "record/", 3, 2);
   await check();
