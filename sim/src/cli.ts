@@ -9,6 +9,7 @@
  * - 2: wrong usage, or a file that cannot be replayed.
  */
 import { parseArgs } from "node:util";
+import { durationMs } from "@quorate/base";
 import { type CampaignOptions, type CampaignResult, runCampaign, type Share } from "./campaign/campaign.ts";
 import { createSharedSteering, endWithParent, runShares, sendToParent } from "./campaign/shares.ts";
 import { describeWork, findUnreached } from "./campaign/work.ts";
@@ -30,7 +31,7 @@ const USAGE = `npm run sim -- [soak] [options]
   --seed S          seed of the first run (default 1); each further run uses the next one
   --seconds T       simulated seconds of load and faults in each run (default: drawn from the seed, mostly 2 to 5, at most 30)
   --calm T          simulated seconds after healing in which nothing may fail (default: drawn from the seed, or 20 with --seconds; 0: clients end when the cluster heals)
-  --for 60s         wall time limit (s, m or h), instead of a number of runs
+  --for 60s         wall time limit, such as 90s or 1h30m, instead of a number of runs
   --jobs N          number of processes that share the runs (default 1)
   --share I/N       only every N-th run, beginning with the I-th
   --scenario NAME   runs only this scenario or workload: ${SCENARIO_NAMES.join(", ")}
@@ -82,9 +83,10 @@ function parseNumber(name: string, text: string, min: number, max: number): numb
 }
 
 function parseDurationMs(text: string): number {
-  const match = /^(\d+)(s|m|h)$/u.exec(text);
-  if (match === null) throw new UsageError(`--for must be a time such as 60s, 10m or 8h, not "${text}"`);
-  return Number(match[1]) * { s: 1000, m: 60_000, h: 3_600_000 }[match[2] as "s" | "m" | "h"];
+  // A bare number would count as milliseconds.
+  const ms = Number.isNaN(Number(text)) ? durationMs(text) : null;
+  if (ms === null) throw new UsageError(`--for must be a time such as 60s, 10m or 8h, not "${text}"`);
+  return ms;
 }
 
 function parseDurations(seconds?: string, calm?: string): Pick<CampaignOptions, "seconds" | "calmSeconds"> {
@@ -179,7 +181,7 @@ function describe(result: CampaignResult): string {
     ...held.map(([name, count]) => `  ${name}: ${count}`),
     ...(unreached.length === 0 ? [] : ["Never held:", ...unreached.map((name) => `  ${name}`)]),
     "Work:",
-    ...describeWork(result.coverage),
+    describeWork(result.coverage),
     ...result.missed.map((name) => `MISSED: ${name}`),
   ].join("\n");
 }

@@ -1,6 +1,7 @@
 /** Turns the options of a soak into the work that each part must do, however slow the machine is. */
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
+import { durationMs } from "../../packages/base/src/text/parse-duration.ts";
 
 /** Programs for each model in the small world. The other quotas follow from this number. */
 const PROGRAMS = { byDefault: 200, withTime: 30 };
@@ -32,8 +33,10 @@ export function planSoak(words: readonly string[]): Plan | string {
     jobs: { type: "string", default: "1" },
   } as const;
   const { values, tokens } = parseArgs({ args: [...words], options, strict: false, tokens: true });
-  const [, count, unit] = /^(\d+)(s|m|h)$/u.exec(String(values.for ?? "0s")) ?? [];
-  if (unit === undefined) return "--for needs a time such as 90s, 30m or 2h";
+  const forText = String(values.for ?? "0s");
+  // A bare number would count as milliseconds.
+  const forMs = Number.isNaN(Number(forText)) ? durationMs(forText) : null;
+  if (forMs === null) return "--for needs a time such as 90s, 30m or 2h";
   const programsText = String(values.programs ?? (values.for === undefined ? PROGRAMS.byDefault : PROGRAMS.withTime));
   if (!/^[1-9]\d*$/u.test(programsText)) return "--programs needs a whole number above 0";
   const programs = Number(programsText);
@@ -44,7 +47,7 @@ export function planSoak(words: readonly string[]): Plan | string {
   return {
     firstSeed: Number(values.seed),
     jobs: Number(values.jobs),
-    seconds: Number(count) * { s: 1, m: 60, h: 3_600 }[unit]!,
+    seconds: forMs / 1000,
     quotas: {
       properties: programs / PROGRAMS.byDefault,
       smallModels: programs,

@@ -8,7 +8,11 @@ test("a soak adds up the turns of a model, and marks each condition that has hel
   tally.add({ name: "b", programs: 1, conditions: { hail: 1 }, failures: [] });
   tally.add({ name: "a", programs: 3, conditions: { rain: 0, snow: 2, hail: 0 }, failures: [] });
   assert.deepEqual(
-    tally.describe().map((line) => line.trim()),
+    tally
+      .describe()
+      .join("\n")
+      .split("\n")
+      .map((line) => line.trim()),
     ["a: 5 programs", "1  rain", "2  snow", "MISSED  hail", "b: 1 programs", "1  hail"],
   );
 });

@@ -1,4 +1,5 @@
 /** Adds up what the turns of a soak have reported about each model. */
+import { showTable } from "../../packages/base/src/text/show.ts";
 import type { Report } from "../model/harness/report.ts";
 
 interface Total {
@@ -18,11 +19,9 @@ export class Tally {
   }
 
   describe(): string[] {
-    return [...this.#totals].flatMap(([name, { programs, conditions }]) => [
-      `${name}: ${programs} programs`,
-      ...Object.entries(conditions).map(
-        ([condition, count]) => `${String(count || "MISSED").padStart(8)}  ${condition}`,
-      ),
-    ]);
+    return [...this.#totals].map(([name, { programs, conditions }]) => {
+      const rows = Object.entries(conditions).map(([condition, count]) => ["", count || "MISSED", condition]);
+      return `${name}: ${programs} programs\n${showTable(rows, ["l", "r"])}`.trimEnd();
+    });
   }
 }

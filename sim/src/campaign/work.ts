@@ -1,4 +1,5 @@
 /** Judges by the counts of a campaign whether its runs have done enough work, and have reached the rare conditions. */
+import { showTable } from "@quorate/base";
 import type { ConfigOptions } from "../facts/config.ts";
 import { COVERAGE_EVENTS, MODELS, MOMENT_PREFIX, nameWork, type Work, WORK } from "../facts/coverage.ts";
 import { RARE_MOMENTS, STEPS } from "../facts/steps.ts";
@@ -32,11 +33,12 @@ function findPartsRun(counts: Counts): readonly string[] {
 }
 
 /** Returns a table with a line for each scenario and workload that has run. */
-export function describeWork(counts: Counts): readonly string[] {
-  const row = (part: string, cell: (work: Work) => string | number): string =>
-    `  ${part.padEnd(10)}${WORK.map((work) => String(cell(work)).padStart(work.length + 4)).join("")}`;
-  const rows = findPartsRun(counts).map((part) => row(part, (work) => read(counts, work, part) || "-"));
-  return [row("", (work) => work), ...rows];
+export function describeWork(counts: Counts): string {
+  const rows = findPartsRun(counts).map((part) => [
+    `  ${part}`,
+    ...WORK.map((work) => read(counts, work, part) || "-"),
+  ]);
+  return showTable([["", ...WORK], ...rows], ["l", ...WORK.map(() => "r" as const)]);
 }
 
 /** Returns the rare conditions that the scenarios and workloads which have run can reach, but never have. */

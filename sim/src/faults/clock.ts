@@ -1,3 +1,4 @@
+import { showTimeSpan } from "../facts/show-time-span.ts";
 import { type FaultDefinition, describeDuration, DO_NOTHING, MISSED } from "./strike.ts";
 
 /** A wall clock jumps by up to half of this time, forward or back. */
@@ -49,5 +50,5 @@ export const timeJump: FaultDefinition = {
     cluster.time.skip(SKIPS_MS[fault.randomBits % SKIPS_MS.length]!);
     return DO_NOTHING;
   },
-  describe: (_names, { randomBits }) => `${SKIPS_MS[randomBits % SKIPS_MS.length]! / 1000} s pass at once`,
+  describe: (_names, { randomBits }) => `${showTimeSpan(SKIPS_MS[randomBits % SKIPS_MS.length]!)} pass at once`,
 };

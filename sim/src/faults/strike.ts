@@ -1,3 +1,4 @@
+import { showTimeSpan } from "../facts/show-time-span.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 import type { ModelGroup } from "../model/model-group.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
@@ -104,7 +105,7 @@ export function strengthOf({ randomBits }: Fault): number {
 
 /** Describes how long a fault lasts. */
 export function describeDuration({ forMs }: Pick<Fault, "forMs">): string {
-  return `for ${(forMs / 1000).toFixed(forMs < 1000 ? 3 : 1)} s`;
+  return `for ${showTimeSpan(forMs)}`;
 }
 
 /** Cuts both directions of the links between a node and some others. */

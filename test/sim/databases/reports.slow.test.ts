@@ -37,7 +37,8 @@ describe("a report of Postgres", { skip: lacksPostgres }, () => {
       const client = await connectPostgres();
       await client.query("BEGIN");
       await client.query("SELECT id FROM accounts WHERE id < $1 FOR UPDATE", [2]);
-      await client.query("SELECT $1 AS note", ["it's\u001B[2J"]);
+      await client.query("SELECT $1 AS note", ["it's\u202E"]);
+      await client.query("SELECT '\u001B[2J' AS control");
       await sleep(2000);
       await client.query("SELECT 1 / 0").catch(() => null);
       await client.query("COMMIT");
@@ -46,7 +47,8 @@ describe("a report of Postgres", { skip: lacksPostgres }, () => {
     assert.deepEqual(await reportOf(db, holder, waiter), [
       "client 1 → db: BEGIN → ok",
       "client 1 → db: SELECT id FROM accounts WHERE id < 2 FOR UPDATE → 2 rows: {id: 0}, {id: 1}",
-      "client 1 → db: SELECT 'it''s\\u{1b}[2J' AS note → {note: 'it''s\\u{1b}[2J'}",
+      "client 1 → db: SELECT 'it''s\\u{202e}' AS note → {note: 'it''s\\u{202e}'}",
+      "client 1 → db: SELECT '\\u{1b}[2J' AS control → {control: '\\x1b5b324a'}",
       "client 2 → db: DELETE FROM accounts → waits for client 1",
       "client 1 → db: SELECT 1 / 0 → error 22012: division by zero",
       "client 2 → db: DELETE accounts, after waiting 1 s → 3 rows",

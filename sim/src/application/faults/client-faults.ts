@@ -1,6 +1,7 @@
 /** The faults that hit one client, or that it causes. Aimed faults and scripts both use these. */
 import { argument, QuorateError } from "@quorate/base";
 import { isUrgent, SESSION_MACHINE } from "@quorate/machine";
+import { showTimeSpan } from "../../facts/show-time-span.ts";
 import type { ScriptedFaults } from "../../clients/client-tools.ts";
 import { pauseProcess } from "../../faults/crash.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
@@ -8,7 +9,7 @@ import type { ClientMachine } from "../../world/virtual-world.ts";
 import { findCallSite } from "../platform/call-site.ts";
 import type { Cause } from "./ledger.ts";
 import type { Stage } from "./stage.ts";
-import { COUNTED, COUNTED_IF_USED, showSeconds } from "../story/story.ts";
+import { COUNTED, COUNTED_IF_USED } from "../story/story.ts";
 import type { Invoke } from "../story/watched-calls.ts";
 
 /** A request that is lost for longer gets through, so that a call without a time limit ends too. */
@@ -35,7 +36,7 @@ export class ClientFaults {
 
   pause(ms: number): void {
     const resume = pauseProcess(this.#stage.cluster, this.#client);
-    this.#tell(`is paused for ${showSeconds(ms)}${this.#when}`);
+    this.#tell(`is paused for ${showTimeSpan(ms)}${this.#when}`);
     this.#endAfter(ms, () => {
       resume();
       this.#stage.story.add("note", this.#client.name!, "goes on").isNotable = true;
@@ -67,7 +68,7 @@ export class ClientFaults {
   /** The client misses changes for `ms`, and then finds them gone from the history. */
   compactBehind(ms: number, how: "pause" | "disconnect"): void {
     const { cluster, history } = this.#stage;
-    this.#tell(`is ${how === "pause" ? "paused" : "cut off"} for ${showSeconds(ms)}${this.#when}`);
+    this.#tell(`is ${how === "pause" ? "paused" : "cut off"} for ${showTimeSpan(ms)}${this.#when}`);
     const undo = how === "pause" ? pauseProcess(cluster, this.#client) : cluster.world.isolate(this.#client);
     // An open connection would deliver the missed changes afterwards.
     if (how === "disconnect") cluster.world.resetConnections(this.#client);
@@ -79,7 +80,7 @@ export class ClientFaults {
   holdBack(node: VirtualNode, ms: number, servesClient: boolean = true): void {
     const { cluster, story } = this.#stage;
     const role = servesClient ? `, which serves ${this.#client.name},` : "";
-    story.add("fault", "", `node ${node.id}${role} lags for ${showSeconds(ms)}`);
+    story.add("fault", "", `node ${node.id}${role} lags for ${showTimeSpan(ms)}`);
     story.count(COUNTED_IF_USED.lags);
     const held = cluster.world.hold(
       (packet) => packet.kind === "peer" && packet.to === node && node.replica(packet.group)?.state().role !== "leader",
@@ -89,7 +90,7 @@ export class ClientFaults {
 
   /** The rest of the client goes on meanwhile, so the result may be outdated when it arrives. */
   async delayResult(invoke: Invoke, ms: number): Promise<unknown> {
-    this.#tell(`gets the result of its read ${showSeconds(ms)} late`);
+    this.#tell(`gets the result of its read ${showTimeSpan(ms)} late`);
     const result = await invoke();
     await new Promise<void>((resolve) => this.#client.process.clock.after(ms, resolve));
     return result;
@@ -114,18 +115,18 @@ export class ClientFaults {
   }
 
   offsetClock(ms: number): void {
-    this.#tell(`starts with a clock that is ${showSeconds(Math.abs(ms))} ${ms < 0 ? "behind" : "ahead"}`);
+    this.#tell(`starts with a clock that is ${showTimeSpan(Math.abs(ms))} ${ms < 0 ? "behind" : "ahead"}`);
     this.#stage.story.count(COUNTED_IF_USED.clockOffsets);
     this.#client.process.clocks.jumpWallClock(ms);
   }
 
   disconnect(ms: number): void {
-    this.#tell(`is cut off for ${showSeconds(ms)}${this.#when}`);
+    this.#tell(`is cut off for ${showTimeSpan(ms)}${this.#when}`);
     this.#endAfter(ms, this.#stage.cluster.world.isolate(this.#client));
   }
 
   shiftClock(ms: number): void {
-    this.#tell(`gets its clock set ${showSeconds(Math.abs(ms))} ${ms < 0 ? "back" : "ahead"}`);
+    this.#tell(`gets its clock set ${showTimeSpan(Math.abs(ms))} ${ms < 0 ? "back" : "ahead"}`);
     this.#stage.story.count(COUNTED.dateJumps);
     this.#client.process.clocks.jumpWallClock(ms);
   }
@@ -178,7 +179,7 @@ export class ClientFaults {
 
   delayEffects(ms: number): void {
     const { cluster, story } = this.#stage;
-    story.add("fault", "", `effects and jobs from rooms are delivered ${showSeconds(ms)} late`);
+    story.add("fault", "", `effects and jobs from rooms are delivered ${showTimeSpan(ms)} late`);
     story.count(COUNTED_IF_USED.lateEffects);
     this.#endAfter(ms, cluster.stepTraps.delay("effects deliver", Infinity, ms));
   }
@@ -190,7 +191,7 @@ export class ClientFaults {
   }
 
   killNode(node: VirtualNode, ms: number): void {
-    this.#stage.story.add("fault", "", `node ${node.id} is killed, and restarts after ${showSeconds(ms)}`);
+    this.#stage.story.add("fault", "", `node ${node.id} is killed, and restarts after ${showTimeSpan(ms)}`);
     node.kill();
     this.#endAfter(ms, () => node.supervisor.start());
   }
@@ -198,7 +199,7 @@ export class ClientFaults {
   /** Clients still reach it. */
   cutOffNode(node: VirtualNode, ms: number): void {
     const { cluster, story } = this.#stage;
-    story.add("fault", "", `node ${node.id} is cut off from the other nodes for ${showSeconds(ms)}`);
+    story.add("fault", "", `node ${node.id} is cut off from the other nodes for ${showTimeSpan(ms)}`);
     this.#endAfter(ms, cluster.world.cut(node, cluster.others(node)));
   }
 
@@ -217,7 +218,7 @@ export class ClientFaults {
 }
 
 export function skipTime({ cluster, story, ttls }: Stage, ms: number): void {
-  story.add("fault", "", `${showSeconds(ms)} pass at once, on all clocks`);
+  story.add("fault", "", `${showTimeSpan(ms)} pass at once, on all clocks`);
   story.count(COUNTED.dateJumps);
   ttls.noteSkip();
   cluster.time.skip(ms);

@@ -1,4 +1,5 @@
 /** Puts the messages and disk operations of processes into the trace and the story. */
+import { readableText } from "@quorate/base";
 import type { TraceEvent, TraceKind } from "../../report/trace/trace.ts";
 import { showWhole } from "../story/show-value.ts";
 import type { Story } from "../story/story.ts";
@@ -68,8 +69,7 @@ export class TrafficRecorder implements TrafficObserver {
   }
 
   changedFile(name: string, what: string, line: string, bytes?: Uint8Array): void {
-    const text = bytes && new TextDecoder().decode(bytes);
-    const content = text?.includes("\uFFFD") ? bytes : text;
+    const content = bytes && (readableText(bytes) ?? bytes);
     this.#add("role", this.#laneOf(name), { text: what });
     this.#story.add("traffic", name, content === undefined ? what : `${what}: ${this.#story.show(content)}`, line);
   }

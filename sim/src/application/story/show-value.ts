@@ -1,5 +1,5 @@
 /** Formats arguments, results, messages and records. A long one keeps its start, and the parts that the violation names. */
-import { showData } from "@quorate/base";
+import { readableText, showData } from "@quorate/base";
 import { KvEntry } from "@quorate/kv";
 import { HeldLock } from "@quorate/lock";
 import { type Clues, findMention, NO_CLUES, UUID } from "./clues.ts";
@@ -75,10 +75,10 @@ function simplify(value: unknown, parents: readonly object[], search: { clues: C
 /** Binary formats such as Protobuf keep texts as they are, and hexadecimal digits would hide them. */
 function simplifyBytes(bytes: Uint8Array, clues: Clues): unknown {
   if (clues === NO_CLUES) return bytes;
+  const readable = readableText(bytes);
+  if (readable !== null) return readable.replace(UUID, "$1…");
   const text = new TextDecoder().decode(bytes);
-  const printable = text.replaceAll(/[^\P{C}\n]|\uFFFD/gu, "·");
-  if (printable === text) return text.replace(UUID, "$1…");
   const named = clues.ids.filter((id) => text.includes(id));
   // The bytes around an id may look like letters.
-  return named.length === 0 ? bytes : { mentions: named, bytes: printable };
+  return named.length === 0 ? bytes : { mentions: named, bytes: text.replaceAll(/[^\P{C}\n]|\uFFFD/gu, "·") };
 }

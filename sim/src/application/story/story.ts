@@ -1,4 +1,5 @@
 /** What has happened in one run, in the user's terms. */
+import { showTimeSpan } from "../../facts/show-time-span.ts";
 import type { VirtualWorld } from "../../world/virtual-world.ts";
 import { CallTally } from "./call-tally.ts";
 import { type Clues, NO_CLUES } from "./clues.ts";
@@ -138,7 +139,7 @@ export class Story {
 
   endCall(event: StoryEvent, result: string, isNotable: boolean): void {
     const tookMs = this.#world.nowMs - event.atMs;
-    event.result = tookMs < 300 ? result : `${result} after ${showSeconds(tookMs)}`;
+    event.result = tookMs < 300 ? result : `${result} after ${showTimeSpan(tookMs)}`;
     event.isNotable = isNotable;
     if (this.#world.violation === null) event.endMs = this.#world.nowMs;
     this.onEvent(event);
@@ -156,11 +157,6 @@ export class Story {
   count(name: string): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
   }
-}
-
-export function showSeconds(ms: number): string {
-  if (ms > 0 && ms < 5) return `${Math.ceil(ms)} ms`;
-  return `${Number((ms / 1000).toFixed(2))} s`;
 }
 
 export function showEvent({ kind, atMs, who, what, line, result = "has not returned" }: StoryEvent): string {

@@ -1,4 +1,5 @@
 /** Finds the timers that no run has lasted long enough for, such as an hourly clean-up. Their code is untested. */
+import { showTimeSpan } from "../../facts/show-time-span.ts";
 import { findCallSite } from "../platform/call-site.ts";
 
 /** A shorter timer comes due in any run, and a stack for each would be slow. */
@@ -40,7 +41,7 @@ export class TimerTally {
   listNeverDue(): string[] {
     const names = [...this.#sites]
       .filter(([, { pending, hasFired }]) => pending > 0 && !hasFired)
-      .map(([name, { shortestMs }]) => `${name} (${Math.round(shortestMs / 1000)} s)`);
+      .map(([name, { shortestMs }]) => `${name} (${showTimeSpan(shortestMs)})`);
     return names.length <= SHOWN_MAX ? names : [...names.slice(0, SHOWN_MAX), `and ${names.length - SHOWN_MAX} more`];
   }
 

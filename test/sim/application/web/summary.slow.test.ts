@@ -43,5 +43,5 @@ test("the summary names a timer that never came due, but none that has fired or 
     clearTimeout(setTimeout(() => {}, 60_000));
   }
   const { summary } = await request(["web/200"], { processes: { web, jobs } });
-  assert.match(summary, /^ {2}These timers never came due: \S+\.test\.ts\S*:\d+ \(3600 s\)$/mu);
+  assert.match(summary, /^ {2}These timers never came due: \S+\.test\.ts\S*:\d+ \(1 h\)$/mu);
 });

@@ -1,5 +1,5 @@
 /** Formats SQL and its results for reports. */
-import { isUtf8 } from "node:buffer";
+import { readableText } from "@quorate/base";
 import type { Clues } from "../../story/clues.ts";
 import { RESULT_LENGTH, showLine, STATEMENT_LENGTH } from "../../story/statements/show-line.ts";
 
@@ -69,7 +69,7 @@ function showOne(topic: string, { columns, rows, rowCount, tag }: Outcome): stri
 
 function showLiteral(value: Buffer | null): string {
   if (value === null) return "NULL";
-  if (!isUtf8(value) || value.includes(0)) return `'\\x${value.toString("hex")}'`;
-  const text = value.toString();
+  const text = readableText(value);
+  if (text === null) return `'\\x${value.toString("hex")}'`;
   return /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/u.test(text) ? text : `'${text.replaceAll("'", "''")}'`;
 }

@@ -1,5 +1,5 @@
 /** Finds the commands and their replies in the bytes of one Redis connection. Replies come in order, between pushed messages. */
-import { isUtf8 } from "node:buffer";
+import { readableText } from "@quorate/base";
 import type { Decoder, DecoderListener, Result, Statement } from "../../story/statements/decoder.ts";
 import { RESULT_LENGTH, showLine, STATEMENT_LENGTH } from "../../story/statements/show-line.ts";
 import { RespParser, type Value } from "./resp.ts";
@@ -111,7 +111,7 @@ function showWords(name: string, items: readonly Value[]): string[] {
 }
 
 function showWord(bytes: Buffer): string {
-  const text = bytes.toString(isUtf8(bytes) ? "utf8" : "latin1");
+  const text = readableText(bytes) ?? bytes.toString("latin1");
   return /^[^\s\p{C}]+$/u.test(text) ? text : JSON.stringify(text);
 }
 
@@ -119,7 +119,5 @@ function showValue({ type, text, items }: Value): string {
   if (items !== undefined) return `[${items.map(showValue).join(", ")}]`;
   if (text === null) return "nil";
   if (type === "-" || type === "!") return `error ${text.toString()}`;
-  return type === "$" || type === "="
-    ? JSON.stringify(text.toString(isUtf8(text) ? "utf8" : "latin1"))
-    : text.toString();
+  return type === "$" || type === "=" ? JSON.stringify(readableText(text) ?? text.toString("latin1")) : text.toString();
 }

@@ -1,6 +1,7 @@
 /** The faults of one TCP connection. Kills, power cuts, pauses and partitions reach connections through their processes. */
+import { showTimeSpan } from "../../../facts/show-time-span.ts";
 import type { AimedFault } from "../../options.ts";
-import { COUNTED_IF_USED, COUNTED_OF_HOSTS, showSeconds } from "../../story/story.ts";
+import { COUNTED_IF_USED, COUNTED_OF_HOSTS } from "../../story/story.ts";
 import type { Kinds } from "./kind.ts";
 import { drawLogUniform, drawOutageMs } from "./lengths.ts";
 
@@ -67,7 +68,7 @@ export const CONNECTIONS: Kinds<
       // Some outlast the usual time limits of requests, which are unknown because their timers have never fired.
       drawMs: (random, usual) => (random.fraction() < 0.75 ? usual.delayMs() : drawLogUniform(random, 500, 12_000)),
       strike({ peer, topic, tell, deliver }, { ms }) {
-        tell(COUNTED_OF_HOSTS.messagesDelayed, `has ${topic} to ${peer} delayed by ${showSeconds(ms)}`);
+        tell(COUNTED_OF_HOSTS.messagesDelayed, `has ${topic} to ${peer} delayed by ${showTimeSpan(ms)}`);
         deliver(ms);
       },
     },

@@ -1,6 +1,7 @@
 /** The faults of the network between processes. */
+import { showTimeSpan } from "../../../facts/show-time-span.ts";
 import type { AimedFault } from "../../options.ts";
-import { COUNTED_OF_HOSTS, showSeconds } from "../../story/story.ts";
+import { COUNTED_OF_HOSTS } from "../../story/story.ts";
 import type { Pair } from "../links.ts";
 import type { Kinds, ProcessHit } from "./kind.ts";
 import { drawOutageMs } from "./lengths.ts";
@@ -53,7 +54,7 @@ export const MESSAGES: Kinds<
       drawMs: drawOutageMs,
       strike({ hosts, host, others, tell }, fault) {
         if (others.length === 0) return;
-        tell(`is cut off from ${others.join(", ")} for ${showSeconds(fault.ms)}`);
+        tell(`is cut off from ${others.join(", ")} for ${showTimeSpan(fault.ms)}`);
         hosts.partition(bothWays([host.name], others), fault.ms, healsOthers(fault));
       },
     },
@@ -71,7 +72,7 @@ export const MESSAGES: Kinds<
         // Otherwise the partition is partial: the near processes reach both sides.
         const side = random.fraction() < 0.7 ? near : [];
         const company = side.length === 0 ? "" : `, together with ${side.join(", ")},`;
-        tell(`is cut off from ${far.join(", ")}${company} for ${showSeconds(fault.ms)}`);
+        tell(`is cut off from ${far.join(", ")}${company} for ${showTimeSpan(fault.ms)}`);
         hosts.partition(bothWays([host.name, ...side], far), fault.ms, healsOthers(fault));
       },
     },
@@ -85,7 +86,7 @@ export const MESSAGES: Kinds<
       strike(hit, fault) {
         if (hit.others.length === 0) return;
         const { pairs, text } = drawDirection(hit);
-        hit.tell(`loses ${text} for ${showSeconds(fault.ms)}`);
+        hit.tell(`loses ${text} for ${showTimeSpan(fault.ms)}`);
         hit.hosts.partition(pairs, fault.ms, healsOthers(fault));
       },
     },
@@ -99,7 +100,7 @@ export const MESSAGES: Kinds<
       strike(hit, { ms }) {
         if (hit.others.length === 0) return;
         const { pairs, text } = drawDirection(hit);
-        hit.tell(`has ${text} held up for ${showSeconds(ms)}`);
+        hit.tell(`has ${text} held up for ${showTimeSpan(ms)}`);
         hit.hosts.congest(pairs, ms);
       },
     },

@@ -1,5 +1,5 @@
 /** The faults that end a life, or hit the disk of a process. */
-import { showSeconds } from "../../story/story.ts";
+import { showTimeSpan } from "../../../facts/show-time-span.ts";
 import { TAKEOVER_MS } from "../habits.ts";
 import type { Kinds, PowerLoss } from "./kind.ts";
 import { drawDowntimeMs } from "./lengths.ts";
@@ -70,7 +70,7 @@ export const POWER: Kinds<"crash" | "sigterm" | "power-cut" | "blackout" | "slow
       family: "write",
       drawMs: (_random, usual) => usual.delayMs(),
       strike({ text, tell, delay }, { ms }) {
-        tell(`needs ${showSeconds(ms)} more to sync ${text}`);
+        tell(`needs ${showTimeSpan(ms)} more to sync ${text}`);
         delay(ms);
       },
     },

@@ -4,8 +4,9 @@
  * A statement and its result share one line, which stands where the statement has arrived. A statement that waits has a
  * second line where it ends, because that is when it takes effect.
  */
+import { showTimeSpan } from "../../../facts/show-time-span.ts";
 import type { Connection, Ending, Side } from "../connections.ts";
-import { COUNTED_IF_USED, showSeconds, type Story, type StoryEvent } from "../story.ts";
+import { COUNTED_IF_USED, type Story, type StoryEvent } from "../story.ts";
 import type { ConnectionNames } from "./connection-names.ts";
 import type { CreateDecoder, Decoder, Result, Statement } from "./decoder.ts";
 import type { Exchange } from "./exchange.ts";
@@ -180,7 +181,7 @@ export class Session {
     exchange.result = result;
     exchange.answeredAtMs = this.#story.nowMs;
     if (this.#open.delete(statement) && hasWaited(exchange)) {
-      const waited = showSeconds(exchange.answeredAtMs - exchange.arrivedAtMs!);
+      const waited = showTimeSpan(exchange.answeredAtMs - exchange.arrivedAtMs!);
       this.#tell(this.#connection.client, statement.topic, () => ({
         what: `${this.#arrow} ${statement.topic}, after waiting ${waited} → ${this.#showEnd(exchange)}`,
         isNotable: isNotable(exchange),
@@ -211,7 +212,7 @@ export class Session {
   #describeArrival(exchange: Exchange): Partial<StoryEvent> {
     const { statement, sentAtMs, arrivedAtMs, blockers = [] } = exchange;
     const tookMs = arrivedAtMs! - sentAtMs;
-    const lateness = tookMs < FAR_MS ? "" : ` (sent ${showSeconds(tookMs)} earlier)`;
+    const lateness = tookMs < FAR_MS ? "" : ` (sent ${showTimeSpan(tookMs)} earlier)`;
     const names = blockers.map(({ name }) => name);
     const wait = names.length === 0 ? "waits" : `waits for ${names.join(" and ")}`;
     const ending = hasWaited(exchange) ? wait : this.#showEnd(exchange);
@@ -228,7 +229,7 @@ export class Session {
     if (receivedAtMs === undefined)
       return `${shown}, ${this.#closed.has("client") ? "reply lost" : "reply has not arrived"}`;
     const tookMs = receivedAtMs - answeredAtMs!;
-    return tookMs < FAR_MS ? shown : `${shown}, reply arrives ${showSeconds(tookMs)} later`;
+    return tookMs < FAR_MS ? shown : `${shown}, reply arrives ${showTimeSpan(tookMs)} later`;
   }
 
   #isHidden({ statement, result, blockers = [] }: Exchange): boolean {

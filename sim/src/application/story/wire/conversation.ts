@@ -4,8 +4,9 @@
  * A request and its reply share one line. That line stands where the request has arrived, because the order of arrivals
  * decides a race. Sending it and getting the reply have lines of their own only if they are far from that moment.
  */
+import { showTimeSpan } from "../../../facts/show-time-span.ts";
 import type { Connection, DrawArrow, Side } from "../connections.ts";
-import { showSeconds, type Story, type StoryEvent } from "../story.ts";
+import { type Story, type StoryEvent } from "../story.ts";
 import { type Dialogue, type Head, type Part, WireParser } from "./parser.ts";
 import { showData, showHttp, showTitle } from "./show-wire.ts";
 
@@ -101,7 +102,7 @@ export class Conversation {
     if (this.#transfers.length === 0) return isError ? `→ ${peer}:${this.#connection.port}: ${how}` : null;
     const request = this.#exchanges.find(({ reply }) => reply?.progress !== "arrived")?.request;
     if (request === undefined) return null;
-    const waited = showSeconds(this.#story.nowMs - request.sentAtMs);
+    const waited = showTimeSpan(this.#story.nowMs - request.sentAtMs);
     return `${isError ? `gets ${how} for` : "stops waiting for"} ${this.#titleOf(request)} to ${peer} after ${waited}`;
   }
 
@@ -192,7 +193,7 @@ export class Conversation {
     transfer.event = this.#tell(from, event.what);
     transfer.event.atEnd = () => {
       const fields = describe();
-      return tookMs < FAR_MS ? fields : { ...fields, what: `${fields.what} (sent ${showSeconds(tookMs)} earlier)` };
+      return tookMs < FAR_MS ? fields : { ...fields, what: `${fields.what} (sent ${showTimeSpan(tookMs)} earlier)` };
     };
   }
 

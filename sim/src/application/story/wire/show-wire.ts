@@ -1,5 +1,5 @@
 /** Formats what travels over a connection. */
-import { isUtf8 } from "node:buffer";
+import { readableText } from "@quorate/base";
 import { type Clues, UUID } from "../clues.ts";
 import { abridge, showResult } from "../show-value.ts";
 import type { Head } from "./parser.ts";
@@ -25,7 +25,7 @@ export function showHttp(head: Head, body: string, clues: Clues): string {
 /** @param data - has one character for each byte. */
 export function showData(data: string, clues: Clues): string {
   const bytes = Buffer.from(data, "latin1");
-  const text = bytes.toString().replace(UUID, "$1…");
-  if (!isUtf8(bytes) || /[^\P{Cc}\t\r\n]/u.test(text)) return showResult(new Uint8Array(bytes), clues);
+  const text = readableText(bytes)?.replace(UUID, "$1…");
+  if (text === undefined) return showResult(new Uint8Array(bytes), clues);
   return abridge(/[\r\n]/u.test(text) ? JSON.stringify(text) : text, clues, START_LENGTH);
 }
