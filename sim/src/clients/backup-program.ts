@@ -9,7 +9,7 @@ import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../model/r
 import type { SimulatedClient } from "../model/simulated-client.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 import { STUCK_MS } from "../facts/patience.ts";
-import { openBackup, refuseDamaged, saveBackup } from "./backup-file.ts";
+import { openBackup, saveBackup } from "./backup-file.ts";
 import { queriesOfGroup } from "./keyed-program.ts";
 import type { Program } from "./program.ts";
 import { TALLY_MACHINE } from "./tally-machine.ts";
@@ -55,7 +55,6 @@ export async function saveAndRestore(
   let bytes: Uint8Array;
   try {
     bytes = await download(client, mayFail ? TIMEOUT_MS : STUCK_MS);
-    await refuseDamaged(bytes, client.process.clock, world.nodes);
   } catch (error) {
     if (mayFail && error instanceof QuorateError) return;
     throw error;

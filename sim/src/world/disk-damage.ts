@@ -35,8 +35,6 @@ interface BadWrite {
 
 /** Silently corrupts one disk: damages bytes whose sync had succeeded. */
 export class DiskDamage {
-  /** The files in which bits were flipped, with their lengths. A download may outlast a file, so none is removed. */
-  readonly flippedFiles: { readonly path: string; readonly bytes: number }[] = [];
   readonly #disk: () => MemoryDisk;
   readonly #runAfterStep: (run: () => void) => void;
   /** How far each log file was written, in bytes. */
@@ -201,7 +199,6 @@ export class DiskDamage {
 
   flipBit(path: string, position: number, bit: number): void {
     this.#disk().flipBit(path, position, bit);
-    this.flippedFiles.push({ path, bytes: this.#disk().bytes(path).length });
   }
 
   #pickSyncedFile(randomBits: number): string | null {

@@ -4,7 +4,7 @@ import { MemoryDisk, openSalvage, type Salvaged, type SalvagedFolder, salvageGro
 import type { Composite, MachineDefinition, Shape } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { planSalvage, restoreFolders } from "@quorate/server/portable";
-import { openBackup, refuseDamaged, saveBackup, writeBackup } from "../../clients/backup-file.ts";
+import { openBackup, saveBackup, writeBackup } from "../../clients/backup-file.ts";
 import type { Observer } from "../../facts/observer.ts";
 import type { ClusterOptions, VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { ScenarioRun } from "../scenario.ts";
@@ -59,7 +59,6 @@ export async function tryBackup(
   );
   try {
     const bytes = await saveBackup(client, client.process.clock, endpoints, timeoutMs, !isWhole);
-    await refuseDamaged(bytes, client.process.clock, cluster.nodes);
     return [{ bytes, isBackup: isWhole, wholeAtMs: isWhole ? wholeAtMs : null, survivors: [] }];
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
