@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/base";
-import type { Caller } from "@quorate/machine";
+import type { Caller, FullKeyedShape, MachineDefinition } from "@quorate/machine";
 import { initialPositions, positionOf } from "@quorate/ranges";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../model/machines-under-test.ts";
@@ -8,9 +8,12 @@ import type { ModelCluster } from "../model/model-cluster.ts";
 import { repeatUntilAnswered } from "./last-calls.ts";
 import type { Program } from "./program.ts";
 import { settleIfUnknown } from "./settle-request.ts";
-import { TALLY_MACHINE, type TallyCommand, tallyMachine } from "./tally-machine.ts";
+import { type Tally, TALLY_MACHINE, type TallyCommand, tallyMachine } from "./tally-machine.ts";
 
-const { codecs } = tallyMachine(1);
+/** The public type of a keyed machine lacks the query for a page. */
+type TallyShape = FullKeyedShape<Tally, TallyCommand, Tally, null, Tally>;
+
+const { codecs } = tallyMachine(1) as unknown as MachineDefinition<TallyShape>;
 const { command: commandCodec, query: queryCodec } = codecs;
 
 /** The keys that clients use. Half of them belong to group 2 if there are three groups. */
@@ -147,8 +150,11 @@ async function watch(world: ModelCluster, client: SimulatedClient, group: number
 /** Returns the queries that read all keys of a group. */
 export function queriesOfGroup(world: ModelCluster, group: number): readonly Uint8Array[] {
   const keys = KEYS.filter((key) => groupOfKey(world, key) === group);
+  const { from, end } = initialPositions(group, world.config.groups - MAIN_GROUP);
+  const page = { kind: "page", positions: [[from, end]], prefix: "", limit: KEYS.length, content: "keys" } as const;
   return [
-    queryCodec.encode({ kind: "list", after: "", limit: KEYS.length }),
+    // Under low limits, a page may end after one key.
+    ...["", ...keys].map((after) => queryCodec.encode({ ...page, after })),
     ...keys.map((key) => queryCodec.encode({ kind: "ask", key, query: null })),
   ];
 }

@@ -1,4 +1,4 @@
-import type { At, KeyedMachineDefinition, KeyedShape } from "@quorate/machine";
+import type { At, FullKeyedShape, KeyedMachineDefinition } from "@quorate/machine";
 
 /** The types of a keyed machine, which this file does not need to know. */
 export type AnyKeyedMachine = KeyedMachineDefinition<unknown, unknown, unknown, unknown, unknown>;
@@ -84,20 +84,25 @@ export class PlainKeys {
     return result;
   }
 
-  /** Answers a query from the states at a revision. */
-  query(query: AnyKeyedShape["query"], revision: number): AnyKeyedShape["answer"] {
+  /**
+   * Answers a query from the states at a revision. A page must ask for the keys of all positions of the group.
+   *
+   * @param pageEnd - the last key that the real page covers, because a page may end early; null if it is the last page.
+   */
+  query(query: AnyKeyedShape["query"], revision: number, pageEnd: string | null): AnyKeyedShape["answer"] {
     if (query.kind === "ask") {
       const key = this.#keys.get(query.key);
       const state = stateAt(key?.states ?? [], revision) ?? stateAt(this.#initialStates, revision);
       return { kind: "ask", answer: this.#reducer.query?.(state, query.query) ?? state };
     }
-    const { kind }: { readonly kind: string } = query;
-    if (kind !== "list") throw new TypeError(`the model has no query "${kind}"`);
+    if (query.kind !== "page") throw new TypeError(`the model has no query "${query.kind}"`);
     const keys = [...this.#keys]
       .filter(([name, { states }]) => name > query.after && stateAt(states, revision) !== undefined)
       .map(([name]) => name)
       .sort();
-    return { kind: "list", keys: keys.slice(0, query.limit), more: keys.length > query.limit };
+    // A page that ends early must end at a stored key. Otherwise its reader might never get further.
+    const next = pageEnd !== null && keys.includes(pageEnd) ? pageEnd : null;
+    return { kind: "page", keys: keys.filter((name) => next === null || name <= next), values: [], next };
   }
 
   #replace(key: PlainKey, state: unknown, { revision }: At): void {
@@ -106,7 +111,7 @@ export class PlainKeys {
   }
 }
 
-type AnyKeyedShape = KeyedShape<unknown, unknown, unknown, unknown, unknown>;
+export type AnyKeyedShape = FullKeyedShape<unknown, unknown, unknown, unknown, unknown>;
 
 function lastOf(states: readonly StateSince[]): unknown {
   return states.at(-1)?.state;

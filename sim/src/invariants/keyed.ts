@@ -9,7 +9,7 @@ import {
 } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { type PositionRange, positionOf } from "@quorate/ranges";
-import { type AnyKeyedMachine, PlainKeys } from "../ghost/plain-keys.ts";
+import { type AnyKeyedMachine, type AnyKeyedShape, PlainKeys } from "../ghost/plain-keys.ts";
 import { BEFORE_COMMANDS, type GhostSessions } from "../ghost/sessions.ts";
 import type { SettledRequest } from "../ghost/step-outcomes.ts";
 import { commandsOf } from "../ghost/value.ts";
@@ -119,10 +119,12 @@ export class KeyedChecker extends Checker {
     const definition = this.#definitionOf(machine);
     const model = this.#models.get(definition?.name ?? "");
     if (definition === undefined || model === undefined) return;
-    const asked = definition.codecs.query.decode(query);
-    const expected = model.query(asked, revision);
-    if (sameBytes(definition.codecs.answer.encode(expected), bytes)) return;
-    const comparison = `${showData(definition.codecs.answer.decode(bytes))} at revision ${revision}, but ${showData(expected)} is correct`;
+    const { codecs } = definition as unknown as MachineDefinition<AnyKeyedShape>;
+    const asked = codecs.query.decode(query);
+    const answer = codecs.answer.decode(bytes);
+    const expected = model.query(asked, revision, answer.kind === "page" ? answer.next : null);
+    if (sameBytes(codecs.answer.encode(expected), bytes)) return;
+    const comparison = `${showData(answer)} at revision ${revision}, but ${showData(expected)} is correct`;
     this.report("J6", `${who} queried ${showData(asked)} and received ${comparison}`);
   }
 

@@ -44,7 +44,7 @@ test("a failure that needs four calls is shrunk to four calls", async () => {
     shrinkSeconds: Infinity,
   });
   assert.equal(failure?.witness, "a closed file was written to");
-  const calls = failure.calls.map((line) => /file\.call\("(\w+)"\)/u.exec(line)?.[1]);
+  const calls = failure.calls.map((line) => /file\.call\("(\w+)"\)/u.exec(line)?.[1] ?? line);
   // Clients call concurrently, so the write may be sent before a close that is applied first.
   assert.deepEqual(calls.toSorted(), ["close", "close", "close", "write"]);
   assert.ok(
