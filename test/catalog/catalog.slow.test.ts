@@ -232,7 +232,7 @@ for (const [what, value] of Object.entries(invalid)) {
   });
 }
 
-test("the reason of an order is stored only from version 3 on, because older nodes drop it", () => {
+test("the reason of an order is stored only from version 3 on, so that older logs replay to the same state", () => {
   const catalog = new Catalog();
   catalog.register(1);
   catalog.createGroups(2, [1]);

@@ -103,7 +103,7 @@ test("a main group with half of its votes in one site is reported, and mended by
   );
 });
 
-test("the settings cannot change while a node may run an older release, but while a known site is lost", async (t) => {
+test("the settings can change while a site is lost", async (t) => {
   const cluster = await startCluster(t);
   const operator = cluster.connect();
   const registered = (count: number): Promise<unknown> =>
@@ -111,12 +111,6 @@ test("the settings cannot change while a node may run an older release, but whil
       const { nodes } = await operator.machine(catalogMachine).read();
       return nodes.length === 3 && nodes.filter(({ site }) => site !== undefined).length === count;
     });
-  await registered(0);
-  cluster.node(3).kill();
-  await assert.rejects(changeSiteSettings(operator, { replicas: 3 }, LIMIT), {
-    code: "NOT_ACTIVE",
-    message: /node 3 may run an older release/,
-  });
   for (const node of cluster.nodes.toReversed()) await node.restart({ site: `site-${node.id}` });
   await registered(3);
   cluster.node(3).kill();

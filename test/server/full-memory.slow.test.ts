@@ -88,7 +88,7 @@ test("while two members have no memory, only writes that need none work, until o
 
   assert.ok(events.includes("memory-full"));
   const status = await quorate(["status", "--endpoints", endpoints.join(",")]);
-  assert.match(status.stderr, /node 3 uses \d+ of 1 MiB of memory, so writes that need more are refused/);
+  assert.match(status.stderr, /node 3 uses [\d.]+ MiB of 976\.6 KiB of memory, so writes that need more are refused/);
   const metrics = await (await fetch(`http://${endpoints[2]}/metrics`)).text();
   assert.match(metrics, /^quorate_memory_full 1$/m);
   assert.match(metrics, /^quorate_memory_limit_bytes 1000000$/m);

@@ -504,7 +504,7 @@ export class AssembledNode {
       ...hostLimits,
       ...(nodeJs === undefined ? {} : { nodeJs }),
       isStopping: () => this.#isStopping,
-      // Version 3 came with 0.4.0, and takes effect once all voters of the main group have been upgraded.
+      // A log with a lower version may come from a release before 0.4.0, of which a process may still run.
       mayRegainVotes: () => (this.#replica?.state().versions.get(catalogMachine.name) ?? 0) >= 3,
       onReplayUnchecked: (what) => hooks.onWarning?.("replay-unchecked", what),
       onRelay: (from, message) => this.clients.receiveRelay(from.node, message),

@@ -64,7 +64,7 @@ export class DiskReport implements NodePart {
     const asked = (host === null ? [] : findHeardNodes(host)).map((node) =>
       this.#node.ask(node, OWN_GROWTH_TOPIC, new Uint8Array(0)),
     );
-    // A peer may be down, or run an earlier release.
+    // A peer may be down.
     const answers = (await Promise.allSettled(asked)).filter((answer) => answer.status === "fulfilled");
     return Math.min(this.#growthBytesMax, ...answers.map(({ value }) => growthCodec.decode(value)));
   }

@@ -5,7 +5,7 @@
  * at once, and it learns those of members that are down. A node's word on its own URL replaces what was known. Its
  * word on another node only fills a gap.
  */
-import { checkList, checkNumber, checkText, checkTuple, QuorateError, tupleCodec } from "@quorate/base";
+import { checkList, checkNumber, checkText, checkTuple, tupleCodec } from "@quorate/base";
 import { unlessBug } from "./runtime/bugs.ts";
 import type { NodeContext } from "./runtime/node-context.ts";
 import { decodeContent } from "./runtime/node-requests.ts";
@@ -62,8 +62,6 @@ export class MemberUrls {
       this.#met.add(node);
     } catch (error) {
       unlessBug(error);
-      // An older release does not know the topic. Once it is upgraded, it begins the exchange itself.
-      if (error instanceof QuorateError && error.code === "BAD_COMMAND") this.#met.add(node);
     }
   }
 

@@ -95,7 +95,7 @@ export function writesPaused(group: number, request: RequestId): QuorateError {
   );
 }
 
-/** Creates the refusal of a write that fits once checkpoints have ended. Clients of every release retry it. */
+/** Creates the refusal of a write that fits once checkpoints have ended. Clients retry it. */
 export function writesWait(group: number, request: RequestId): QuorateError {
   return new QuorateError(
     "OVERLOADED",

@@ -7,7 +7,7 @@
  */
 import type { Socket, SocketEvents } from "./socket.ts";
 
-/** Offered beside the sub-protocol, and never selected. So older nodes ignore it. */
+/** Offered beside the sub-protocol, and never selected. */
 export const PARTS_PROTOCOL = "quorate.parts";
 
 /** At 64 kbit/s, a part takes a second. */

@@ -70,7 +70,9 @@ test("one wrong clock does not move the date, whether it leads or not, and is re
     assertNow((await sale.call({})).dateMs);
     await world.sleep(5_100);
     assertNow((await sale.call({})).dateMs);
-    const problem = new RegExp(`clock of node ${node.id} is \\d+ s ${ms > 0 ? "ahead of" : "behind"} the majority`);
+    const problem = new RegExp(
+      `clock of node ${node.id} is \\d[\\w. ]* ${ms > 0 ? "ahead of" : "behind"} the majority`,
+    );
     assert.match(leader.assembled.status().clockProblems!, problem);
     node.clocks.jumpWallClock(-ms);
   }

@@ -183,7 +183,7 @@ test("a replica catches up before it freezes its state for a backup", async () =
   await assert.rejects(freeze(2), { code: "DEADLINE" });
 });
 
-test("an old program gets no new snapshot of a group that was part of transactions (rule 43)", async () => {
+test("a client that does not pause gets no new snapshot of a group that was part of transactions (rule 43)", async () => {
   const status = { isEntangled: true };
   for (const [slot, state, on, code] of [
     [0, {}, {}, "ok"],

@@ -26,9 +26,6 @@ export interface NodeAnswer {
 export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
   const reachedNodes = answers.filter(({ why }) => why === undefined);
   if (reachedNodes.some(({ role }) => role === "leader")) return "";
-  // A leader that only its peers can reach, and that is too old to send its status through them.
-  const isNamedLeader = (node?: number): boolean => reachedNodes.some(({ leader }) => leader === node);
-  if (answers.some(({ node, state }) => state === "running" && isNamedLeader(node))) return "";
   const { voters, members, needed, canElect } = forecastFrom(answers);
   const respondingVoters = voters.filter((voter) => members.some(({ node }) => node === voter));
   if (voters.length === 0) {

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { QuorateError, showBytes } from "@quorate/base";
 import { adviseOnFullDisk, type Client, LEFT_BEHIND } from "@quorate/client";
 import { isLeftBehind, NodeAccess, requireOneCluster } from "@quorate/cluster";
 import { describeRisk, STANDBY_RISKS } from "@quorate/placement";
@@ -10,7 +10,6 @@ import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
 import { describeHaltedStores, findHaltedStores } from "./halted-stores.ts";
 import { explainLostVotes, explainMissingLeader, explainNonMembers, type NodeAnswer } from "./quorum.ts";
-import { showBytes } from "../shared/units.ts";
 
 const TIMEOUT_MS = 1_500;
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
@@ -87,8 +86,6 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
     } catch (error) {
       const endpointStatus = nodes.endpoints().find((each) => each.endpoint === endpoint);
       const node = endpointStatus?.node ?? 0;
-      if (error instanceof QuorateError && "reachedBy" in error.detail)
-        return { endpoint, node, state: "running", why: error.message };
       const why = (endpointStatus?.why ?? "") || (error instanceof Error ? error.message : String(error));
       return { endpoint, ...(node === 0 ? {} : { node }), state: "unreachable", why };
     }
@@ -112,8 +109,7 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
 }
 
 function unreachableIn(answers: readonly NodeAnswer[]): readonly string[] {
-  const runs = (id: number): boolean =>
-    answers.some(({ node, why, state }) => node === id && (why === undefined || state === "running"));
+  const runs = (id: number): boolean => answers.some(({ node, why }) => node === id && why === undefined);
   const members = answers.flatMap(({ voters, nonVoters = "" }) => [
     ...parseNodeIds(voters),
     ...parseNodeIds(String(nonVoters)),
@@ -127,7 +123,6 @@ function unreachableIn(answers: readonly NodeAnswer[]): readonly string[] {
   return answers.flatMap(({ endpoint, node, state, why, through }) => {
     if (through !== undefined)
       return [`this command cannot reach node ${node} directly, so it has asked through node ${through}`];
-    if (state === "running") return [why!];
     return state === "unreachable" ? [`${endpoint} is unreachable (${why}). ${adviceFor(node)}`] : [];
   });
 }
@@ -275,10 +270,9 @@ function slowNodesIn(answers: readonly NodeAnswer[]): readonly string[] {
 }
 
 function memoryProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
-  const inMebibytes = (bytes: unknown): number => Math.round(Number(bytes) / 2 ** 20);
   return answers.flatMap((answer) => {
     const { node, memory = "ok", memoryBytes, memoryBytesMax, oversizedKeys = 0, groupsPausedForMemory = 0 } = answer;
-    const use = `node ${node} uses ${inMebibytes(memoryBytes)} of ${inMebibytes(memoryBytesMax)} MiB of memory`;
+    const use = `node ${node} uses ${showBytes(Number(memoryBytes))} of ${showBytes(Number(memoryBytesMax))} of memory`;
     const effect = `${memory === "full" ? ", so" : ". At 75 %,"} writes that need more are refused unless the other nodes are a quorum`;
     return [
       ...(memory === "ok" ? [] : [`${use}${effect}: give it more memory, or delete data that stays in memory`]),

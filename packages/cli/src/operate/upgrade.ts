@@ -141,10 +141,7 @@ async function activate(
 ): Promise<void> {
   const answers = requireOneCluster(await askAll(client, { ...options, timeout: limit.timeoutMs }));
   const leader = answers.find(({ role }) => role === "leader");
-  if (leader === undefined) {
-    const why = explainMissingLeader(answers) || answers.find(({ state }) => state === "running")!.why!;
-    throw new QuorateError("NO_LEADER", "not-applied", why);
-  }
+  if (leader === undefined) throw new QuorateError("NO_LEADER", "not-applied", explainMissingLeader(answers));
   const nodes = new NodeAccess(client);
   await nodes.activateVersions(leader.endpoint, options.force, limit);
   // If the release has brought the first keyed machines, their groups do not exist yet. One node is

@@ -65,7 +65,7 @@ function usesSharedKeys({ writeKeyspace = [] }: TokenTrace): boolean {
   return writeKeyspace.some((grant) => `${ONCE_KEYSPACE}//`.startsWith(grant));
 }
 
-/** The rooms, tables and queues that a token may write. Release 0.3.0 wrote rooms without their machine. */
+/** The rooms, tables and queues that a token may write. Tokens files of 0.3.0 name rooms without their machine. */
 function partsOf({ writeKeyspace = [], writeRoom = [] }: TokenTrace): readonly string[] {
   return [
     ...writeKeyspace.filter((grant) => grant.startsWith(TABLE_KEYSPACES) || grant.startsWith(`${ENDINGS_KEYSPACE}/`)),

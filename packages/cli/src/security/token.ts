@@ -71,7 +71,7 @@ export function addToken(program: Command): void {
     .addOption(
       new Option(
         "--app-scope <scope>",
-        "with --app: shared uses the idempotency keys and schedules of clients of 0.3.0",
+        "with --app: shared uses the idempotency keys and schedules of other tokens",
       ).choices(["own", "shared"]),
     )
     .option("--admin", "allow everything but a deploy", false)
@@ -162,7 +162,7 @@ async function add(name: string, options: AddOptions): Promise<void> {
     if (tokens.some((each) => each.name === name))
       throw tokensError(`${file} has a token "${name}" already: remove it first, or choose another name`);
     const usual = chooseScope({ name, ...grants }, { tokens, removed });
-    // With --admin, a client of 0.3.0 can use the shared keys, so newer ones must, too.
+    // Clusters store the keys of tokens with --admin in the shared scope, so a new such token must find them there.
     const isShared = appScope === undefined ? usual.isShared || admin : appScope === "shared";
     const scope = { name: appName ?? usual.name, isShared };
     token = app === undefined ? newToken() : addScope(newToken(), scope);

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { nameNodes, QuorateError } from "@quorate/base";
+import { nameNodes, QuorateError, showBytes, showDuration } from "@quorate/base";
 import { type CatalogState, rangesOf } from "@quorate/catalog";
 import { type GroupState, lacksVoters, type MemberState } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, initialPositions } from "@quorate/ranges";
@@ -9,7 +9,7 @@ import { readAvailableView } from "@quorate/cluster";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../shared/output.ts";
 import { operate, withOperator } from "./range.ts";
-import { showBytes, showDuration, showShare } from "../shared/units.ts";
+import { showShare } from "../shared/units.ts";
 
 /** The argument `<group>` of commands for one group. */
 export const GROUP_ARGUMENT: readonly [name: string, description: string, parse: (text: string) => number] = [

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { nameNodes } from "@quorate/base";
+import { nameNodes, showDuration } from "@quorate/base";
 import {
   type AskNode,
   type StepStatus,
@@ -16,7 +16,6 @@ import { type ClusterView, createAskNode, readAvailableView } from "@quorate/clu
 import { describeState, findGroup, GROUP_ARGUMENT } from "./group.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "../shared/options.ts";
 import { print, printJson, printMessage } from "../shared/output.ts";
-import { showDuration } from "../shared/units.ts";
 
 /** Adds the commands `quorate placement status` and `explain`. */
 export function addPlacement(program: Command, withCommon: (command: Command) => Command): void {

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 
-import { QuorateError } from "@quorate/base";
+import { QuorateError, showBytes } from "@quorate/base";
 import { type MachineRange, mayMove, rangesOf } from "@quorate/catalog";
 import {
   listRanges,
@@ -27,7 +27,7 @@ import { describeReport, showMachine } from "../shared/loss-report.ts";
 import { type CommonOptions, timeoutOf } from "../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../shared/output.ts";
 import { Progress } from "../shared/progress.ts";
-import { showBytes, showShare } from "../shared/units.ts";
+import { showShare } from "../shared/units.ts";
 
 interface PlaceOptions extends CommonOptions {
   readonly keyspace?: string;
@@ -65,7 +65,6 @@ export function addRange(program: Command, withCommon: (command: Command) => Com
     .argument("<machine>", "a keyed state machine")
     .action(async (machine: string, options: CommonOptions) => {
       await withOperator(options, (operator) => operator.allowMoves(machine));
-      printMessage("once rooms have moved, clients of older releases cannot list them with keys(). Upgrade them");
       if (options.json) printJson({ machine });
       else print(`the rooms of ${machine} may move`);
     });

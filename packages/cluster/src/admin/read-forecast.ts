@@ -1,12 +1,8 @@
-import { SESSION_MACHINE } from "@quorate/machine";
 import { type AskNode, type Forecast, forecastFor } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { ClusterView } from "../groups/cluster-view.ts";
 import { readRangeView } from "../ranges/range-view.ts";
 import { NodeSplitRules } from "../ranges/split-rules.ts";
-
-/** A node that supports this version of the log also splits groups for `nodes`. */
-const SHARES_BYTES_SINCE = 9;
 
 /** Returns what a node will get once it is up. The leader of the main group plans that, by its own rules. */
 export async function readForecast(
@@ -25,11 +21,6 @@ export async function readForecast(
     new NodeSplitRules().readOne(report.node, ask),
   ]);
   const forecast = forecastFor(node, ranges, rules);
-  const isOlder = report.machines.some(
-    ({ name, versionMax }) => name === SESSION_MACHINE && versionMax < SHARES_BYTES_SINCE,
-  );
   const needsSplit = forecast.kind === "bytes" || forecast.kind === "positions";
-  return needsSplit && (isOlder || ranges.groups.some(({ isUpgrading }) => isUpgrading))
-    ? { kind: "upgrade" }
-    : forecast;
+  return needsSplit && ranges.groups.some(({ isUpgrading }) => isUpgrading) ? { kind: "upgrade" } : forecast;
 }

@@ -19,7 +19,7 @@ export function requireOneCluster<T extends NodeAnswer>(answers: readonly T[]): 
   return answers;
 }
 
-/** Explains that the nodes belong to several clusters. Returns "" if they do not, or are too old to say. */
+/** Explains that the nodes belong to several clusters. Returns "" if they do not. */
 export function explainRivalClusters(answers: readonly NodeAnswer[]): string {
   const ids = new Set(answers.map(({ clusterId = "" }) => clusterId).filter((id) => id !== ""));
   if (ids.size < 2) return "";

@@ -1,5 +1,5 @@
 import { nameNodes, QuorateError } from "@quorate/base";
-import { type CatalogCommand, catalogMachine, type SiteSettings } from "@quorate/catalog";
+import { catalogMachine, type SiteSettings } from "@quorate/catalog";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { type ClusterView, readClusterView } from "../groups/cluster-view.ts";
@@ -8,7 +8,7 @@ import { passingRefusal } from "./passing-refusal.ts";
 /**
  * Changes the settings in `change`, and returns all settings.
  *
- * @throws QuorateError `NOT_ACTIVE` while a node may run an older release, and `BAD_OPTION` for a layout
+ * @throws QuorateError `NOT_ACTIVE` while a member has not registered in the catalog, and `BAD_OPTION` for a layout
  * that cannot work.
  */
 export async function changeSiteSettings(
@@ -16,46 +16,30 @@ export async function changeSiteSettings(
   change: SiteSettings,
   limit: { readonly timeoutMs: number },
 ): Promise<SiteSettings> {
-  const command = { kind: "set-sites", change } as const;
-  await refuseOlderNodes(quorate, command, limit);
-  const result = await quorate.machine(catalogMachine).call(command, limit);
+  await requireRegisteredNodes(quorate, limit);
+  const result = await quorate.machine(catalogMachine).call({ kind: "set-sites", change }, limit);
   if (result.kind !== "sites") throw new TypeError(`the catalog answered "set-sites" with "${result.kind}"`);
   if (result.refusal === "") return result.settings;
   throw new QuorateError("BAD_OPTION", "not-applied", `the settings of the sites were not changed: ${result.refusal}`);
 }
 
-/** Throws `NOT_ACTIVE` unless all nodes support `command`. Returns the view that it has read. */
-export async function refuseOlderNodes(
+/**
+ * Throws `NOT_ACTIVE` unless all members are in the catalog, which judges a layout by the sites of its nodes. Returns the
+ * view that it has read.
+ */
+export async function requireRegisteredNodes(
   quorate: Quorate,
-  command: CatalogCommand,
   limit: { readonly timeoutMs: number },
 ): Promise<ClusterView> {
-  const view = await readClusterView(quorate, limit);
-  const unready = findUnreadyNodes(view, catalogMachine.versionFor!(command));
-  if (unready.length === 0) return view;
-  const message =
-    `the settings of the sites cannot change, because ${nameNodes(unready)} may run an older release, which would ignore them. ` +
-    `Start this release on every node, or remove the nodes that will not return`;
-  const error = new QuorateError("NOT_ACTIVE", "not-applied", message, { nodes: unready.join(", ") });
-  const hasAnswered = (id: number): boolean =>
-    view.view.nodes.some(({ node, report }) => node === id && report !== null);
-  throw unready.some(hasAnswered) ? error : passingRefusal(error);
-}
-
-/**
- * Returns the nodes that are not known to support this version of the catalog. A version comes into
- * force without silent non-voters, but each node may become the placement controller.
- */
-function findUnreadyNodes({ view, groups }: ClusterView, version: number): readonly number[] {
-  const main = groups.find(({ group }) => group === MAIN_GROUP);
+  const cluster = await readClusterView(quorate, limit);
+  const main = cluster.groups.find(({ group }) => group === MAIN_GROUP);
   const members = [...(main?.voters ?? []), ...(main?.nonVoters ?? [])].map(({ member }) => member.node);
-  const present = view.nodes.filter(({ state }) => state !== "removed");
-  // A node can register a site only with this version. So the loss of a site does not freeze the settings.
-  const ready = present.filter(
-    ({ site, state, report }) =>
-      report?.machines.some(({ name, versionMax }) => name === catalogMachine.name && versionMax >= version) ??
-      (site !== undefined || state === "leaving"),
-  );
-  const all = new Set([...present.map(({ node }) => node), ...members]);
-  return [...all].filter((id) => ready.every(({ node }) => node !== id)).sort((one, other) => one - other);
+  const isRegistered = (id: number): boolean =>
+    cluster.view.nodes.some(({ node, state }) => node === id && state !== "removed");
+  const missing = members.filter((id) => !isRegistered(id)).sort((one, other) => one - other);
+  if (missing.length === 0) return cluster;
+  const message =
+    `the settings of the sites cannot change, because the site of ${nameNodes(missing)} is not known yet. ` +
+    `Start every node, or remove the nodes that will not return`;
+  throw passingRefusal(new QuorateError("NOT_ACTIVE", "not-applied", message, { nodes: missing.join(", ") }));
 }

@@ -17,7 +17,7 @@ import { readStaleCatalog } from "./available-view.ts";
 import { reportsOf } from "./members/member-reports.ts";
 import { adviseOnOldData } from "./old-data.ts";
 import { passingRefusal } from "./passing-refusal.ts";
-import { refuseOlderNodes } from "./site-settings.ts";
+import { requireRegisteredNodes } from "./site-settings.ts";
 import { refusal } from "../standby/context.ts";
 import {
   addressesCodec,
@@ -69,7 +69,7 @@ export class StandbyOperator {
    */
   async set(change: Partial<StandbySettings>): Promise<StandbySettings> {
     const command = { kind: "set-standby", change } as const;
-    const { view } = await refuseOlderNodes(this.#quorate, command, this.#limit);
+    const { view } = await requireRegisteredNodes(this.#quorate, this.#limit);
     const { arbiter: addresses = "" } = change;
     const running = addresses === "" ? [] : view.nodes.filter(({ report }) => report !== null);
     const [answer] = await Promise.all(

@@ -1,8 +1,8 @@
-import { checkInt, type Codec, QuorateError, tupleCodec } from "@quorate/base";
+import { checkInt, type Codec, QuorateError, showDuration, tupleCodec } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
 import { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type Reply, type SetDate } from "@quorate/machine";
 import type { NodeContext } from "../runtime/node-context.ts";
-import { type MajorityBounds, type MajorityClock, seconds, WRONG_MS } from "./majority-clock.ts";
+import { type MajorityBounds, type MajorityClock, WRONG_MS } from "./majority-clock.ts";
 
 /** The node request that asks the leader of a group for a step with the present date. */
 export const DATE_STEP_TOPIC = "date-step";
@@ -169,7 +169,7 @@ export class GroupDate {
     const reading = dateMachine.codecs.result.decode(bytes);
     if (reading === null) return { runningMs: null, wallMs };
     const [runningMs, dateMs] = reading;
-    const stands = `the date of group ${group} is ${seconds(dateMs - runningMs)} ahead of the clocks. It stands still until they reach it, or until: quorate date reset`;
+    const stands = `the date of group ${group} is ${showDuration(dateMs - runningMs)} ahead of the clocks. It stands still until they reach it, or until: quorate date reset`;
     if (dateMs - runningMs > DATE_AHEAD_MS && this.problem === "") this.#context.warn("date-stopped", stands);
     this.problem = dateMs - runningMs > DATE_AHEAD_MS ? stands : "";
     return { runningMs: runningMs - clock.nowMs(), wallMs };

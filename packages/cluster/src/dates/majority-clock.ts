@@ -1,4 +1,4 @@
-import { checkNumber, type Codec, QuorateError, tupleCodec } from "@quorate/base";
+import { checkNumber, type Codec, QuorateError, showDuration, tupleCodec } from "@quorate/base";
 import type { NodeContext } from "../runtime/node-context.ts";
 
 /** The node request for the reading of one node's wall clock. */
@@ -84,19 +84,19 @@ export class MajorityClock {
         node === self ? clock.wallMs() : wallClockCodec.decode(await ask(node, WALL_CLOCK_TOPIC, new Uint8Array(0)));
       return { node, earliestMs: wallMs - clock.nowMs(), latestMs: wallMs - askedMs };
     } catch {
-      // The node is down, or runs an older release. `measure` fails if too many are.
+      // The node is down. `measure` fails if too many are.
       return null;
     }
   }
 
   #judge(samples: readonly Sample[], { earliestMs, latestMs, spreadMs }: MajorityBounds): void {
     const nodes = samples.map(({ node }) => node).sort((one, other) => one - other);
-    const disagreement = `the clocks of nodes ${nodes.join(", ")} differ by ${seconds(spreadMs)}, and no majority agrees. The date may lag until you correct them`;
+    const disagreement = `the clocks of nodes ${nodes.join(", ")} differ by ${showDuration(spreadMs)}, and no majority agrees. The date may lag until you correct them`;
     this.#note(NO_NODE, spreadMs > WRONG_MS ? disagreement : null);
     if (spreadMs > WRONG_MS) return;
     for (const sample of samples) {
       const [aheadMs, behindMs] = [sample.earliestMs - latestMs, earliestMs - sample.latestMs];
-      const distance = aheadMs > 0 ? `${seconds(aheadMs)} ahead of` : `${seconds(behindMs)} behind`;
+      const distance = aheadMs > 0 ? `${showDuration(aheadMs)} ahead of` : `${showDuration(behindMs)} behind`;
       const problem = `the clock of node ${sample.node} is ${distance} the majority, and is ignored. Correct it`;
       this.#note(sample.node, Math.max(aheadMs, behindMs) > WRONG_MS ? problem : null);
     }
@@ -119,8 +119,4 @@ function boundsOf(samples: readonly DateBounds[], majority: number): MajorityBou
     latestMs: highs[majority - 1]!,
     spreadMs: lows[majority - 1]! - highs.at(-majority)!,
   };
-}
-
-export function seconds(ms: number): string {
-  return `${Math.round(ms / 1_000)} s`;
 }

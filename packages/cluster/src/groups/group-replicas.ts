@@ -210,7 +210,7 @@ function withFreshSnapshots(replica: ServedReplica): ServedReplica {
 
 /**
  * Lets a replica catch up before it refuses a read or a watch with `WRONG_GROUP`. It may only lag behind
- * an import. A client of an older release would then wait for a newer map, which never comes.
+ * an import. A client that routes by `map` alone would then wait for a newer map, which never comes.
  */
 function withConfirmedRefusals(replica: ServedReplica): ServedReplica {
   const confirm = <T>(send: (done: Done<T>) => void, done: Done<T>): void =>

@@ -10,7 +10,7 @@ export const GROUPS_FILE = "groups.json";
 
 /**
  * Version 2 may have added groups, `meta` and `details`, and version 3 a group that was created anew. A file has the
- * lowest version that suffices, so that a node can return to an older release.
+ * lowest version that suffices.
  */
 const FORMAT_VERSIONS = [1, 2, 3];
 

@@ -58,7 +58,7 @@ const LEADER_WAIT_MS = 1_000;
 /** A node that has been silent for this long is not asked whether it can vote in the first groups. */
 const SILENT_MS = 1_000;
 
-/** The number of groups in a cluster that cannot add any yet, because it has nodes of an older release. */
+/** The number of groups in a cluster that cannot add any yet, because its log still has version 1 of the catalog. */
 const FIXED_GROUPS_DEFAULT = 64;
 
 /** The errors of a replica whose program lacks a machine, or a version of one. */

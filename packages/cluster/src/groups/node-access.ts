@@ -8,7 +8,7 @@
  *
  * Invariant: only the probes are repeated. The request itself is sent once, because it may change something.
  */
-import { hasCode, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import { type Client, type EndpointStatus, LEFT_BEHIND, type MemberChange, type ReplicaReport } from "@quorate/client";
 import type { CallOptions } from "@quorate/machine";
 import { decodeStatus } from "@quorate/net";
@@ -68,21 +68,15 @@ export class NodeAccess {
   async changeMembers(endpoint: string, change: MemberChange, options: CallOptions = {}): Promise<void> {
     const detour = await this.#findDetour(endpoint, options);
     const content = memberChangeCodec.encode(change);
-    if (detour !== null) return void (await this.#operate(detour, OPERATOR_TOPICS.members, content, options));
+    if (detour !== null) return void (await this.#forward(detour, OPERATOR_TOPICS.members, content, options));
     if (change.action !== "remove") return this.#client.changeMembers(endpoint, change, options);
-    try {
-      await this.#client.askNode(endpoint, OPERATOR_TOPICS.members, content, options);
-    } catch (error) {
-      // A release that lacks the topic changes only the main group anyway.
-      if (!hasCode(error, "BAD_COMMAND")) throw error;
-      await this.#client.changeMembers(endpoint, change, options);
-    }
+    await this.#client.askNode(endpoint, OPERATOR_TOPICS.members, content, options);
   }
 
   async activateVersions(endpoint: string, force: boolean, options: CallOptions): Promise<void> {
     const detour = await this.#findDetour(endpoint, options);
     if (detour === null) return this.#client.activateVersions(endpoint, force, options);
-    await this.#operate(detour, OPERATOR_TOPICS.activate, activationCodecs.force.encode(force), options);
+    await this.#forward(detour, OPERATOR_TOPICS.activate, activationCodecs.force.encode(force), options);
   }
 
   async askNode(endpoint: string, topic: string, content: Uint8Array, options: CallOptions): Promise<Uint8Array> {
@@ -92,22 +86,8 @@ export class NodeAccess {
   }
 
   async #statusThrough(detour: Detour, options: CallOptions): Promise<ReplicaReport> {
-    const status = decodeStatus(await this.#operate(detour, OPERATOR_TOPICS.status, EMPTY, options));
+    const status = decodeStatus(await this.#forward(detour, OPERATOR_TOPICS.status, EMPTY, options));
     return { ...(status as ReplicaReport), through: detour.relay.node };
-  }
-
-  /** @throws QuorateError `NO_REPLICA` with the detail `reachedBy` if the node is too old for the topic. */
-  async #operate(detour: Detour, topic: string, content: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    try {
-      return await this.#forward(detour, topic, content, options);
-    } catch (error) {
-      if (!(error instanceof QuorateError) || error.code !== "BAD_COMMAND") throw error;
-      const { endpoint, node, relay } = detour;
-      const message =
-        `node ${node} runs, and node ${relay.node} reaches it, but this command cannot. Its release does not take this ` +
-        `request through a peer, so run the command on a machine that reaches all nodes`;
-      throw new QuorateError("NO_REPLICA", "not-applied", message, { endpoint, reachedBy: relay.node }, null, error);
-    }
   }
 
   async #forward(detour: Detour, topic: string, content: Uint8Array, options: CallOptions): Promise<Uint8Array> {

@@ -218,7 +218,7 @@ function begin(move: RangeMove, clock: Clock, limits: RangeLimits): Run {
   };
 }
 
-/** Writes a moved slice into the root table at once, because clients of older releases follow no forwards. */
+/** Writes a moved slice into the root table at once, because clients that route by `map` alone follow no forwards. */
 async function publish(quorate: Quorate, group: number, slice: MachineRange): Promise<void> {
   const { machine } = slice;
   if (machine === KEYSPACE_MACHINE && !overlaps(slice, META_KEYS)) return;

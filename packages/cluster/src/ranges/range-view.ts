@@ -75,7 +75,7 @@ export async function readRangeView(catalog: CatalogState, ask: AskNode, measure
   return { catalog, reports, groups: [...new Map(all.map((group) => [group.group, group])).values()] };
 }
 
-/** Returns the attempts that the nodes have coordinated; null if a node is silent, or its release cannot answer. */
+/** Returns the attempts that the nodes have coordinated; null if a node is silent. */
 export async function countTransactions({ reports }: RangeView, ask: AskNode): Promise<number | null> {
   try {
     const answers = await Promise.all(

@@ -1,16 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import {
-  type AskNode,
-  RANGE_LIMITS,
-  RANGE_TOPICS,
-  rangeCodecs,
-  type RangeLimits,
-  type SplitRules,
-} from "@quorate/placement";
+import { type AskNode, RANGE_TOPICS, rangeCodecs, type RangeLimits, type SplitRules } from "@quorate/placement";
 import type { RangeView } from "./range-view.ts";
-
-/** An earlier release has planned its memory for the default size. */
-const OF_EARLIER_RELEASE: SplitRules = { splitBytes: RANGE_LIMITS.splitBytes, splitLateBytes: 0, addsGroups: false };
 
 /** What the nodes say about splits. Some repairs hold a whole group in memory, so the smallest node decides. */
 export class NodeSplitRules {
@@ -33,7 +23,6 @@ export class NodeSplitRules {
       this.#byNode.set(node, rangeCodecs.rules.decode(await ask(node, RANGE_TOPICS.rules, new Uint8Array(0))));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (error.code === "BAD_COMMAND") this.#byNode.set(node, OF_EARLIER_RELEASE);
     }
   }
 }

@@ -32,8 +32,8 @@ export async function findSources(
       if (leaderless.size === 0) cancelGrace ??= clock.after(GRACE_MS, () => enough.abort());
       return true;
     } catch (error) {
-      // A node of another release may not know the request, or give an answer that cannot be decoded.
-      if (!(error instanceof QuorateError) || error.code === "BAD_COMMAND") sources.set(endpoint, null);
+      // A node of a later release may give an answer that cannot be decoded.
+      if (!(error instanceof QuorateError)) sources.set(endpoint, null);
       return false;
     } finally {
       awaited.delete(endpoint);

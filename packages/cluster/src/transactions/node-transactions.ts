@@ -250,7 +250,7 @@ function decodeRequest(bytes: Uint8Array, coordinator: number): CommitRequest {
   return request;
 }
 
-/** A lagging replica of a key's new owner would send an old client away, to wait for a map that never comes. */
+/** A lagging replica of a key's new owner would make a client that routes by `map` alone wait for a map that never comes. */
 function confirmWrongGroup<T>(replica: Replica, run: (done: Done<T>) => void, done: Done<T>): void {
   run((error, value) => {
     if (error?.code !== "WRONG_GROUP") return done(error, value);

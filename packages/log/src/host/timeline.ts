@@ -9,7 +9,7 @@ export interface Timeline extends TimelineName {
   readonly takeover: {
     readonly start: TimelineStart;
     /**
-     * The last members of the main group, who may rejoin (standby rule 66). Missing if they may have run a release that
+     * The last members of the main group, who may rejoin (standby rule 66). Missing in stored timelines whose members may have run a release that
      * does not remember forced fall-backs.
      */
     readonly oldMembers?: { readonly timeline: number; readonly nodes: readonly number[] };

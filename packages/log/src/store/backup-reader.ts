@@ -9,7 +9,7 @@ import type { Snapshot } from "./snapshot-chain.ts";
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
- * Converts a snapshot of format 2 into a file of format 1 while a client downloads it. The clients of all releases can
+ * Converts a snapshot of format 2 into a file of format 1 while a client downloads it. Clients can
  * check that format, it has no replaced rows, and damage shows on the node that can repair it. For that, a snapshot of
  * format 1 passes through here too, and comes out as it is.
  */

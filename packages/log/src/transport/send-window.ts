@@ -39,7 +39,7 @@ export interface WindowLimits {
   readonly piecesAfterLoss: number;
 }
 
-/** A receiver of a release before 0.4.0 drops the chunks that arrive while it writes one. */
+/** A loss makes the sender repeat all chunks in flight, which are large. So the window stays small for a while. */
 export const SNAPSHOT_WINDOW: WindowLimits = {
   piecesMax: PIECES_MAX,
   bytesMax: 8 * 1024 * 1024,

@@ -374,7 +374,7 @@ export class GroupCommit {
     const sector = logSectorOf(this.#current.number, this.#position);
     const witness = lastWrites.takeWitness(sector, this.#nextUnit.payloadBytesLeft);
     if (witness === null) return false;
-    // Older releases apply the summary of this record, so it repeats that of the record before it.
+    // A witness changes no state, so its summary repeats that of the record before it (FORMAT.md).
     const { group, summary } = records.findLast(({ toWrite }) => toWrite !== null)?.toWrite ?? lastWrites.newest!;
     const record: WitnessRecord = { kind: "promised", ballot: summary.promised, witness };
     const offset = this.#nextUnit.add(prepareRecord(group, record, true, summary));

@@ -74,7 +74,7 @@ export interface VouchRecord {
   readonly vouchedFrom: number;
 }
 
-/** Carries a witness. To a release that knows none, it is a copy of a promise that the log has anyway. */
+/** Carries a witness in a copy of a promise that the log has anyway. */
 export interface WitnessRecord {
   readonly kind: "promised";
   readonly ballot: number;

@@ -21,7 +21,7 @@ const MATCHING_BYTES_MIN = 5;
 
 /**
  * The stamp of a parity sector (parity.ts) is that of an unused one, with a mark of its segment in these three bytes. The
- * other five are enough for releases without parity to take the sector for unused.
+ * other five are enough to take the sector for unused.
  */
 const PARITY_MARK_MASK = 0xffffff;
 

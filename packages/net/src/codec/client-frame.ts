@@ -155,8 +155,8 @@ function encodeClientItem(frame: ClientFrame): Item {
  * Encodes the frames that a client sends in one turn of the event loop, as one message.
  *
  * A route item says to which group the requests after it go, and whether the node may pass them on
- * to the leader. Before the first route item, the route is {@link DIRECT_ROUTE}. Older releases
- * cannot read route items, so a message has none if all its requests have this route.
+ * to the leader. Before the first route item, the route is {@link DIRECT_ROUTE}, so a message
+ * has none if all its requests have this route.
  */
 export function encodeClientFrames(frames: readonly ClientFrame[]): Uint8Array {
   const items: Item[] = [];
@@ -330,7 +330,7 @@ function encodeServerItem(frame: ServerFrame): Item {
 export function encodeServerFrames(frames: readonly ServerFrame[]): Uint8Array {
   const items: Item[] = [];
   for (const frame of frames) {
-    // An item of its own, which older clients skip.
+    // An item of its own, which a client may skip.
     if (frame.kind === "leaders" && frame.sites !== undefined)
       items.push([ServerTag.sites, NO_REQUEST_ID, frame.sites.nodes, frame.sites.upToDate]);
     items.push(encodeServerItem(frame));

@@ -22,10 +22,7 @@ export interface NodeLinkOptions {
  */
 const LINK_LIMITS: ClientLimits = { ...CLIENT_LIMITS, pingMs: 300, silenceMs: 1000 };
 
-/**
- * Maximum time until the other node answers the first message of a connection, in milliseconds. A
- * node never answers if its release is too old to know such connections.
- */
+/** Maximum time until the other node answers the first message of a connection, in milliseconds. */
 const HELLO_TIMEOUT_MS = 1000;
 
 /** The connection on which this node passes on the requests of its clients to another node. */

@@ -6,7 +6,7 @@
  * 2. The fence refuses the calls with higher numbers in the same way, except urgent ones.
  * 3. It falls when the client goes back to a refused call, or has released them all.
  *
- * Invariant: a fence never refuses a call twice, so clients of every release make progress.
+ * Invariant: a fence never refuses a call twice, so clients make progress.
  */
 import { QuorateError } from "@quorate/base";
 import { type CallFrame, FINAL_CODES } from "@quorate/client";

@@ -16,7 +16,7 @@
  * - The second read is sent only after its process has led in a ballot above `lostBallotMax`. The ballots of a process
  *   only rise, so the answer comes from such a ballot. Safety needs nothing else from the choice of the leader.
  *
- * It sends only reads, pre-votes and rejects, which every release answers. It needs no timer, because a leader keeps
+ * It sends only reads, pre-votes and rejects. It needs no timer, because a leader keeps
  * sending heartbeats to a member that does not answer.
  *
  * Source: B. Liskov, J. Cowling, *Viewstamped Replication Revisited*, section 4.3.

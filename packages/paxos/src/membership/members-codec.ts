@@ -4,7 +4,7 @@ import { checkStandby, decodeStandby, encodeStandby } from "../standby/standby-c
 import { VOTERS_MAX } from "../quorum/quorum.ts";
 
 const FORMAT_VERSION = 1;
-/** The format of members with a standby or a timeline. All others keep the format that older releases read. */
+/** The format of members with a standby or a timeline. All others keep format 1. */
 const FORMAT_WITH_STANDBY = 2;
 const QUORUM_KINDS: readonly QuorumRule["kind"][] = ["majority", "flexible", "zones"];
 const HEAD_BYTES = 1 + 1 + 2 + 2 + 8 + 2 + 2;

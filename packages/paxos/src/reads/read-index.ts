@@ -1,10 +1,7 @@
 import { OutputQueue } from "../output/output-queue.ts";
 import type { ReadAnswer } from "../output/output.ts";
 
-/**
- * The token of the `read-request` by which a follower asks for a heartbeat once its votes are chosen. A leader of an
- * earlier release takes it for a read, which also begins a round.
- */
+/** The token of the `read-request` by which a follower asks for a heartbeat once its votes are chosen. */
 export const EAGER_TOKEN: number = Number.MAX_SAFE_INTEGER;
 
 /** A read, requested at this node or at a follower, that waits for a round of heartbeats. */

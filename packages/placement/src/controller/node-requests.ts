@@ -122,8 +122,7 @@ export class NodeRequests {
       const helper = isUnanswered(error) ? this.#findHelper(node) : null;
       if (helper === null) throw error;
       const request = forwardedRequestCodec.encode({ node, topic, content });
-      // The first error is about the node itself. The second one may only say that the helper runs an
-      // older release.
+      // The first error is about the node itself. The second one may be about the helper.
       return this.#ask(helper, TOPICS.forward, request).catch(() => Promise.reject(error));
     }
   }

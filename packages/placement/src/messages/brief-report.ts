@@ -4,8 +4,7 @@ import { MAIN_GROUP } from "../groups.ts";
 import { NO_MEMBERSHIP, type NodeReport, type View } from "../view.ts";
 
 /**
- * The content of a node request `report` that asks for a brief one: the nodes whose silences it must have. Older
- * releases ignore it, and send the whole report.
+ * The content of a node request `report` that asks for a brief one: the nodes whose silences it must have.
  */
 export const briefReportRequestCodec: Codec<readonly number[]> = messageCodec(
   listField({ encode: (node) => node, decode: checkInt(1, NODE_MAX) }, NODE_MAX),

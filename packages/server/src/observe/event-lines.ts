@@ -1,3 +1,4 @@
+import { showBytes } from "@quorate/base";
 import type { MemoryUse } from "../memory-meter.ts";
 import type { NodeEvent } from "./node-event.ts";
 
@@ -24,7 +25,7 @@ const MORE_MEMORY: Readonly<Record<MemoryUse["limit"], string>> = {
 };
 
 function describeMemory({ usedBytes, limitBytes }: MemoryUse): string {
-  return `uses ${Math.round(usedBytes / 2 ** 20)} of ${Math.round(limitBytes / 2 ** 20)} MiB of memory`;
+  return `uses ${showBytes(usedBytes)} of ${showBytes(limitBytes)} of memory`;
 }
 
 /** The log line of each kind of event. */

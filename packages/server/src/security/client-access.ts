@@ -12,7 +12,7 @@ import { SessionQuota } from "./session-quota.ts";
 import { type Grants, hashOf, allowsRequests, type StoredToken } from "./tokens.ts";
 
 const EXTEND = "quorate token extend NAME --app FILE";
-const SHARE = "for a client of release 0.3.0: quorate token add NAME --app FILE --app-scope shared";
+const SHARE = "for the shared idempotency keys and schedules: quorate token add NAME --app FILE --app-scope shared";
 const OPERATOR_RIGHTS = withoutDeploys(ALL_RIGHTS, "a certificate allows no deploy: use a token with --deploy");
 
 /**

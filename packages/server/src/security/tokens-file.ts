@@ -44,7 +44,7 @@ export type TokenTrace = Pick<StoredToken, "name" | "writeKeyspace" | "writeRoom
 
 export interface Tokens {
   readonly tokens: readonly StoredToken[];
-  /** Allows nothing. Only `quorate token add` reads it. Absent from the file if empty, because older releases warn of it. */
+  /** Allows nothing. Only `quorate token add` reads it. Absent from the file if empty. */
   readonly removed: readonly TokenTrace[];
 }
 

@@ -11,7 +11,7 @@ export interface Grants {
   readonly write: readonly string[];
   /**
    * Prefixes of `NAME/TENANT/KEY` in keyspaces that may be read, and that may be read and written. Both
-   * are absent if they are empty, because older releases refuse a tokens file that has them.
+   * are absent if they are empty.
    */
   readonly readKeyspace?: readonly string[] | undefined;
   readonly writeKeyspace?: readonly string[] | undefined;

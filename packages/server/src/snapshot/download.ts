@@ -99,7 +99,7 @@ interface History {
 interface Survey {
   /** That of the main group. */
   readonly revision: number;
-  /** Null in a release that has none. */
+  /** Null while the log is of the first release, which had none. */
   readonly catalog: CatalogState | null;
   readonly keyedGroups: readonly number[];
   readonly sources: BackupSources;
@@ -117,7 +117,7 @@ async function surveyCluster(quorate: Quorate, clock: Clock, timeoutMs: number, 
       history.needsPause ||= isEntangled;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      // After any other error, such as that of an older release, the download decides (rule 43).
+      // After any other error, such as that of a group with an old log, the download decides (rule 43).
       if (SILENCES.has(error.code)) history.failures.set(group, error);
     }
   };
@@ -192,7 +192,7 @@ async function readCatalog(quorate: Quorate, timeoutMs: number): Promise<Catalog
   try {
     return await quorate.machine(catalogMachine).read(null, { timeoutMs });
   } catch (error) {
-    // An older release has no catalog, and no such groups.
+    // A log of the first release has no catalog until its upgrade, and no keyed groups.
     if (error instanceof QuorateError && error.code === "UNKNOWN_MACHINE") return null;
     throw error;
   }

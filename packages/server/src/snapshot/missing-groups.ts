@@ -84,7 +84,7 @@ async function readHints(quorate: Quorate, group: number, machine: string, timeo
     );
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    // A group of an older release has only its initial ranges. One that has just failed will also fail its download.
+    // A group with an old log has only its initial ranges. One that has just failed will also fail its download.
     return [];
   }
 }

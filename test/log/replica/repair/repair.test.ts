@@ -58,7 +58,7 @@ test("a halted leader steps down and stops campaigning only if another voter may
     [{ report: {}, voters: [1, 3] }, false],
     [{ report: { divergedAt: 5 } }, false],
     [{ report: { agreedTo: 4 } }, false],
-    // Peers of an older release send no reports.
+    // In a log of an old version, peers send no reports.
     [{ isTracked: false }, true],
     [{ isTracked: false, voters: [1] }, false],
   ] as const)

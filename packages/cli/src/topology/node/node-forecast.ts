@@ -1,5 +1,5 @@
+import { showBytes } from "@quorate/base";
 import type { Forecast } from "@quorate/placement";
-import { showBytes } from "../../shared/units.ts";
 
 const NOTHING = "No keyed data moves to it, unless another node fails or leaves";
 const DIVIDE = "To divide the data now, run: quorate group add";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { nameNodes } from "@quorate/base";
+import { nameNodes, showBytes } from "@quorate/base";
 import type { EndpointStatus } from "@quorate/client";
 import { type ClusterView, groupsOn, readAvailableView } from "@quorate/cluster";
 import { allowFewerOption, type FewerOptions } from "../change.ts";
@@ -8,7 +8,6 @@ import { addNodeToCluster } from "./node-add.ts";
 import { drainNode, removeNode } from "./node-leave.ts";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
-import { showBytes } from "../../shared/units.ts";
 
 const LIST_HELP = `
 The column "zone" begins with the site, if the node has one.

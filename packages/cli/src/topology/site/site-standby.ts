@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 
-import { hasCode, nameNodes, QuorateError } from "@quorate/base";
+import { hasCode, nameNodes, QuorateError, showDuration } from "@quorate/base";
 import { QUICK_FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
 import {
   type FailoverResult,
@@ -26,7 +26,6 @@ import {
 } from "../../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
 import { parseSite } from "../../shared/site-options.ts";
-import { showDuration } from "../../shared/units.ts";
 
 /** Default of `--timeout` for commands that wait for all groups. The controller looks at the catalog every 5 s. */
 const TIMEOUT_MS = 60_000;

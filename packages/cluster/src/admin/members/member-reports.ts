@@ -1,4 +1,4 @@
-import { isFirstWarning, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import { type ReplicaReport, retryWithin } from "@quorate/client";
 import { parseNodeIds } from "@quorate/sdk";
 import type { NodeAccess } from "../../groups/node-access.ts";
@@ -48,8 +48,6 @@ export async function reportsOf(client: ChangeClient, task: MemberTask): Promise
       asked.add(endpoint);
       const report = await client.status(endpoint, { timeoutMs }).catch((error: unknown) => {
         if (error instanceof QuorateError && error.code === "DENIED") denials.push(error);
-        if (error instanceof QuorateError && "reachedBy" in error.detail && isFirstWarning(error.message))
-          task.warn(error.message);
         return null;
       });
       if (report !== null) reports.push({ ...report, endpoint });

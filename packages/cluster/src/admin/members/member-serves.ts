@@ -31,7 +31,7 @@ export async function untilServes({ client, kv }: Quorate, node: number, task: M
       return obstacle === "";
     } catch (error) {
       // The read reports why a node does not answer.
-      if (error instanceof QuorateError && !("reachedBy" in error.detail)) return false;
+      if (error instanceof QuorateError) return false;
       throw error;
     }
   };

@@ -271,7 +271,7 @@ export class Audits {
     this.#parts.onDiverged(finding);
   }
 
-  /** Sends an audit again on which no majority has agreed. Peers of an older release never answer. */
+  /** Sends an audit again on which no majority has agreed. Peers that are down never answer. */
   #repeat(): void {
     const suspect = this.#wrong ?? this.#doubt?.audit;
     const latest = this.#audits.findLast(({ isComplete }) => isComplete);

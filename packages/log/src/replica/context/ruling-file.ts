@@ -23,7 +23,7 @@ export interface StoredRulings {
 
 /**
  * Stores the rulings of all groups of a node (rule 28). The files exist only once a step has failed.
- * They are not part of the log, so that releases without them can still open the folder.
+ * They are not part of the log.
  */
 export class RulingFile {
   readonly #disk: Disk;

@@ -300,7 +300,7 @@ export class Repair {
   /** If no voter can serve, a halted leader stays, so that the requests of all nodes reach it and get the reason. */
   #canPeerLead(wait: Wait, nowMs: number): boolean {
     const { voters } = this.#parts.view.membership.members;
-    // Peers of an older release do not say whether they can serve.
+    // In a log of an old version, peers do not say whether they can serve.
     if (!this.#parts.queue.isTracked) return voters.length > 1;
     const divergedAt = this.#search?.difference.slotTo ?? 0;
     return voters.some(({ node }) => {
