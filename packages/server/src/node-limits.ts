@@ -41,6 +41,7 @@ const LOG_CACHE_SHARE = 1 / 32;
 const LATE_SPLIT = { memoryShare: 1 / 4, bytesMax: 2 ** 31 };
 
 const ROWS = Object.fromEntries(Object.values(LIMIT_TABLE).flatMap((rows) => Object.entries(rows)));
+const COMMON_NAMES = Object.keys(ROWS).filter((name) => "isCommon" in ROWS[name]!);
 
 /** The default limits of a node. */
 export const NODE_LIMITS: NodeLimits = defaultLimits(
@@ -64,7 +65,7 @@ export function nodeLimits(overrides: Readonly<Record<string, number>>): NodeLim
       throw new QuorateError(
         "BAD_OPTION",
         "not-applied",
-        `there is no limit "${name}". The limits are ${Object.keys(ROWS).join(", ")}`,
+        `there is no limit "${name}". The common limits are ${COMMON_NAMES.join(", ")}. docs/reference/limits.md also lists those for experts`,
       );
   }
   const given = usableLimits(ROWS, overrides);

@@ -140,8 +140,8 @@ export interface NodeOptions {
    */
   readonly electionTimeoutMs?: number;
   /**
-   * Limits that differ from the defaults (`NODE_LIMITS`), for instance `checkpointEntries` or
-   * `segmentBytes`. docs/reference/limits.md has the range and the meaning of each.
+   * Limits that differ from the defaults (`NODE_LIMITS`), for instance `memoryBytesMax` or
+   * `logBytesMax`. docs/reference/limits.md has the range and the meaning of each.
    */
   readonly limits?: Partial<NodeLimits>;
   /**
