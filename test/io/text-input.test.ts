@@ -13,11 +13,11 @@ after(() => rmSync(folder, { recursive: true }));
 
 const encodings = [
   (text: string) => Buffer.from(text),
-  (text: string) => Buffer.from(text, "utf16le"),
-  (text: string) => Buffer.from(text, "utf16le").swap16(),
+  (text: string) => Buffer.from(text.replace(/^\uFEFF?/u, "\uFEFF"), "utf16le"),
+  (text: string) => Buffer.from(text.replace(/^\uFEFF?/u, "\uFEFF"), "utf16le").swap16(),
 ];
 
-test("any lines are read alike in UTF-8 and UTF-16, with or without a mark, and with either line end", async () => {
+test("any lines are read alike in UTF-8, in UTF-16 with its mark, and with either line end", async () => {
   // U+0A41, U+4100 and U+0A00 put the bytes of a line feed between two UTF-16 units.
   const unit = fc.oneof(
     fc.constantFrom("\u2028", "\u0085", "\r ", "\u0A41", "\u4100", "\u0A00", "😀"),
@@ -43,12 +43,14 @@ test("any lines are read alike in UTF-8 and UTF-16, with or without a mark, and 
 
 test("bytes that are no text are named with their line", () => {
   const cases: [Buffer, RegExp][] = [
-    [Buffer.from("ok\nMüller", "latin1"), /input, line 2: byte 2 \(0xFC\) is not UTF-8/],
-    [Buffer.from([0x61, 0x62, 0xef, 0xbf]), /line 1: byte 3 \(0xEF\) is not UTF-8/],
-    [Buffer.from("a\n\uD800", "utf16le"), /line 2: .* not valid UTF-16/],
+    [Buffer.from("ok\nMüller", "latin1"), /input, line 2: it is not valid UTF-8.*Save it as text in UTF-8$/],
+    [Buffer.from([0x61, 0x62, 0xef, 0xbf]), /line 1: it is not valid UTF-8/],
+    [Buffer.from([0xe4]), /line 1: it is not valid UTF-8/],
+    [Buffer.from("\uFEFFa\n\uD800b", "utf16le"), /line 2: it is not valid UTF-16/],
     [Buffer.from([0xff, 0xfe, 0x61, 0, 0x62]), /not valid UTF-16/],
-    [Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0]), /UTF-32/],
-    [Buffer.from([0x1f, 0x8b, 8, 0]), /gzip/],
+    [Buffer.from("{}", "utf16le"), /line 1: .*UTF-16 without a byte order mark/],
+    [Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0]), /line 1: it has zero bytes/],
+    [Buffer.from([0x1f, 0x8b, 8, 0]), /may be compressed/],
   ];
   for (const [bytes, message] of cases) {
     writeFileSync(file, bytes);

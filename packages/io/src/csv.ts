@@ -1,7 +1,8 @@
-/** The rows of CSV files. An entry of its own, so that only the commands that read CSV load its library. */
+/** The rows of CSV files. An entry of its own, so that only the commands that read CSV load its libraries. */
 import { pipeline } from "node:stream";
 
 import { CsvError, parse } from "csv-parse";
+import { stringify } from "csv-stringify/sync";
 
 import type { InputFile } from "./scratch-file.ts";
 import { inputError, readLines } from "./text-input.ts";
@@ -30,9 +31,12 @@ const SEPARATOR_LINE = /^("?)sep=([^"\r])\1[,;\t ]*(?=\r|$)/iu;
 const UNCLOSED = "a quoted cell begins in this row, but never ends";
 const STRAY_QUOTE = 'a quote is out of place. Put a cell with quotes into quotes, and double its own: "a ""b"""';
 
-/** Returns the separator that a file names in a line `sep=`, or else the commonest one of its first line. */
-export async function findSeparator({ path, name }: InputFile): Promise<string> {
-  for await (const { text } of readLines(path, ROW_BYTES_MAX, name)) {
+/**
+ * Returns the separator that a file names in a line `sep=`, or else the commonest one of its first line. The option
+ * `delimiter_auto` of csv-parse throws at a quoted cell, and at any character beyond ASCII.
+ */
+export async function findSeparator(input: InputFile): Promise<string> {
+  for await (const { text } of readLines(input.path, ROW_BYTES_MAX, input)) {
     const first = text.split("\r").find((each) => each.trim() !== "");
     if (first === undefined) continue;
     const unquoted = first.trim().replaceAll(/"[^"]*(?:"|$)/gu, "");
@@ -50,47 +54,45 @@ export async function findSeparator({ path, name }: InputFile): Promise<string> 
  * @throws QuorateError `BAD_OPTION`, with the file and the line.
  */
 export async function* readCsv(
-  { path, name }: InputFile,
+  input: InputFile,
   separator: string,
   keepWhitespace: boolean,
 ): AsyncGenerator<CsvRow, void, undefined> {
-  let [nextLine, endOffset] = [1, 0];
+  // The library counts CRLF within a cell as two lines.
+  let [rowLine, line, endOffset] = [1, 1, 0];
   async function* chunks(): AsyncGenerator<string> {
     let chunk = "";
-    let isInQuotes = false;
-    for await (const line of readLines(path, ROW_BYTES_MAX, name)) {
-      ({ endOffset } = line);
-      // Within quotes, a byte order mark and a carriage return are data.
-      if (isInQuotes && line.raw.startsWith("\uFEFF")) chunk += "\uFEFF";
-      chunk += line.number === 1 ? line.text.replace(SEPARATOR_LINE, "") : line.text;
-      if (hasOddQuotes(line.text)) isInQuotes = !isInQuotes;
-      chunk += isInQuotes && line.raw.endsWith("\r") ? "\r\n" : "\n";
+    for await (const read of readLines(input.path, ROW_BYTES_MAX, input)) {
+      ({ endOffset } = read);
+      chunk += `${read.number === 1 ? read.raw.replace(SEPARATOR_LINE, "") : read.raw}\n`;
       if (chunk.length < CHUNK_CHARACTERS) continue;
       yield chunk;
       chunk = "";
     }
     yield chunk;
   }
+  const separatorBytes = Buffer.byteLength(separator);
+  let forms: CellForm[] = [];
+  let cellOffset = 0;
   const parser = parse({
     delimiter: separator,
-    record_delimiter: ["\n", "\r"],
+    record_delimiter: ["\r\n", "\n", "\r"],
     relax_column_count: true,
     trim: !keepWhitespace,
-    raw: true,
     max_record_size: ROW_BYTES_MAX,
-    on_record(parsed) {
-      // The types of the library ignore the option `raw`.
-      const { record, raw } = parsed as unknown as { readonly record: readonly string[]; readonly raw: string };
-      const cells = keepWhitespace ? record : record.map((cell) => cell.replaceAll("\r\n", "\n"));
-      const forms = splitRawRow(raw, separator).map((written, place) => {
-        const isQuoted = written.includes('"');
-        return {
-          isQuoted,
-          hasLostWhitespace: !keepWhitespace && cells[place] !== (isQuoted ? record[place] : written),
-        };
-      });
-      const row: CsvRow = { cells, forms, line: nextLine, endOffset };
-      nextLine += raw.match(/\r\n?|\n/gu)?.length ?? 0;
+    cast(value, { quoting: isQuoted, bytes }) {
+      const cell = keepWhitespace ? value : value.replaceAll("\r\n", "\n");
+      // Only the offsets tell whether the library has trimmed a cell.
+      const hasLostWhitespace = isQuoted ? cell !== value : bytes - cellOffset > Buffer.byteLength(cell);
+      forms.push({ isQuoted, hasLostWhitespace });
+      cellOffset = bytes + separatorBytes;
+      line += isQuoted ? (value.match(/\r\n?|\n/gu)?.length ?? 0) : 0;
+      return cell;
+    },
+    on_record(cells, { bytes }) {
+      const row: CsvRow = { cells, forms, line: rowLine, endOffset };
+      [forms, cellOffset, rowLine] = [[], bytes, ++line];
+      // The types of the library demand that a record stays a list.
       return cells.every((cell) => cell.trim() === "") ? null : (row as never);
     },
   });
@@ -100,32 +102,11 @@ export async function* readCsv(
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
     const isUnclosed = error.code === "CSV_QUOTE_NOT_CLOSED" || error.code === "CSV_MAX_RECORD_SIZE";
-    throw inputError(name, nextLine, isUnclosed ? UNCLOSED : STRAY_QUOTE);
+    throw inputError(input.name, rowLine, isUnclosed ? UNCLOSED : STRAY_QUOTE);
   }
-}
-
-/** Returns the cells of a valid row as they are written. The library does not tell what it has trimmed. */
-function splitRawRow(raw: string, separator: string): readonly string[] {
-  // Of a separator of several bytes, the raw row has only the first, which is not valid UTF-8.
-  const rawSeparator = Buffer.from(separator).toString("utf8", 0, 1);
-  const cells: string[] = [];
-  let isInQuotes = false;
-  for (const part of raw.replace(/[\r\n]$/u, "").split(rawSeparator)) {
-    cells.push(isInQuotes ? cells.pop()! + separator + part : part);
-    if (hasOddQuotes(part)) isInQuotes = !isInQuotes;
-  }
-  return cells;
-}
-
-function hasOddQuotes(text: string): boolean {
-  let isOdd = false;
-  for (let at = text.indexOf('"'); at >= 0; at = text.indexOf('"', at + 1)) isOdd = !isOdd;
-  return isOdd;
 }
 
 /** Joins cells with commas. It also quotes those that might be taken for another separator or format. */
 export function csvLine(cells: readonly string[]): string {
-  return cells
-    .map((cell) => (/[",;|\t\r\n]|^[\s[{]|\s$/u.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell))
-    .join();
+  return stringify([cells], { eof: false, quoted_match: /[;|\t]|^[\s[{]|\s$/u });
 }

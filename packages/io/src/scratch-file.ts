@@ -4,7 +4,7 @@ import { stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { inputError, inputName, unreadable } from "./text-input.ts";
+import { inputName, unreadable } from "./text-input.ts";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -14,6 +14,8 @@ export interface InputFile {
   /** How messages call it. */
   readonly name: string;
   readonly bytes: number;
+  /** A label such as `windows-1252`. A byte order mark overrides it. */
+  readonly encoding: string;
 }
 
 /** Gives `work` a path in a private folder, which is removed afterwards, and also if a signal ends the process. */
@@ -34,14 +36,10 @@ export async function withScratchFile<T>(work: (path: string) => Promise<T>): Pr
   }
 }
 
-/**
- * Gives `work` a file, or a copy of it if it is a pipe, `-`, or needs another encoding.
- *
- * @param encoding - a label such as `windows-1252`. A byte order mark overrides it.
- */
+/** Gives `work` a file, or a copy of it if it is a pipe or `-`. */
 export async function withInputFile<T>(
   file: string,
-  encoding: string | undefined,
+  encoding: string,
   work: (input: InputFile) => Promise<T>,
 ): Promise<T> {
   const name = inputName(file);
@@ -49,27 +47,10 @@ export async function withInputFile<T>(
     throw unreadable(name, error);
   };
   const stats = file === "-" ? null : await stat(file).catch(fail);
-  if (stats?.isFile() === true && encoding === undefined) return work({ path: file, name, bytes: stats.size });
+  if (stats?.isFile() === true) return work({ path: file, name, encoding, bytes: stats.size });
   return withScratchFile(async (path) => {
     const chunks = file === "-" ? process.stdin : createReadStream(file);
-    await writeFile(path, encoding === undefined ? chunks : decode(chunks, encoding, name)).catch(fail);
-    return work({ path, name, bytes: (await stat(path)).size });
+    await writeFile(path, chunks).catch(fail);
+    return work({ path, name, encoding, bytes: (await stat(path)).size });
   });
-}
-
-async function* decode(chunks: AsyncIterable<Buffer>, encoding: string, name: string): AsyncGenerator<Buffer | string> {
-  const decoder = new TextDecoder(encoding, { fatal: true });
-  const convert = (chunk?: Buffer): string => {
-    try {
-      return decoder.decode(chunk, { stream: chunk !== undefined });
-    } catch {
-      throw inputError(name, 0, `it is not valid ${encoding}`);
-    }
-  };
-  let hasMark: boolean | undefined;
-  for await (const chunk of chunks) {
-    hasMark ??= /^(?:efbbbf|fffe|feff)/.test(chunk.toString("hex", 0, 3));
-    yield hasMark ? chunk : convert(chunk);
-  }
-  yield convert();
 }

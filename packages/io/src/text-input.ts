@@ -1,5 +1,6 @@
-import { constants, isUtf8 } from "node:buffer";
+import { constants } from "node:buffer";
 import { createReadStream, readFileSync } from "node:fs";
+import { TextDecoder } from "node:util";
 
 import { QuorateError, showBytes } from "@quorate/base";
 
@@ -13,13 +14,15 @@ export interface InputLine {
   readonly endOffset: number;
 }
 
-type Encoding = "UTF-8" | "UTF-16LE" | "UTF-16BE";
+export interface LineOptions {
+  /** How messages call the file. */
+  readonly name?: string;
+  /** The value of `--encoding`, if the command has that flag. A byte order mark overrides it. */
+  readonly encoding?: string;
+}
 
-const LINE_FEEDS: Readonly<Record<Encoding, Buffer>> = {
-  "UTF-8": Buffer.of(10),
-  "UTF-16LE": Buffer.of(10, 0),
-  "UTF-16BE": Buffer.of(0, 10),
-};
+/** The first two bytes of each byte order mark. `TextDecoder` removes a mark, but does not choose by it. */
+const ENCODING_BY_MARK: Readonly<Record<string, string>> = { efbb: "utf-8", fffe: "utf-16le", feff: "utf-16be" };
 
 /** Returns how messages call a file, where `-` is standard input. */
 export function inputName(file: string): string {
@@ -33,19 +36,18 @@ export function inputError(file: string, line: number, why: string, field: strin
 }
 
 /**
- * Reads the lines of a file, or of standard input for `-`, as they arrive. The text is UTF-8 or
- * UTF-16, with or without a byte order mark. A line ends only at `\n` or `\r\n`.
+ * Reads the lines of a file, or of standard input for `-`, as they arrive. The text is UTF-8, unless
+ * its byte order mark or `options` say otherwise. A line ends only at `\n` or `\r\n`.
  *
  * @param lineBytesMax - limits the memory: a longer line is refused before its end has arrived.
- * @param name - how messages call the file.
  * @throws QuorateError `BAD_OPTION`, with the file and the line.
  */
 export async function* readLines(
   file: string,
   lineBytesMax: number,
-  name: string = inputName(file),
+  { name = inputName(file), encoding }: LineOptions = {},
 ): AsyncGenerator<InputLine, void, undefined> {
-  const splitter = new LineSplitter(name, lineBytesMax);
+  const splitter = new LineSplitter(name, lineBytesMax, encoding);
   try {
     for await (const chunk of file === "-" ? process.stdin : createReadStream(file))
       yield* splitter.push(chunk as Buffer);
@@ -81,90 +83,77 @@ export function unreadable(file: string, error: unknown): QuorateError {
   return new QuorateError("BAD_OPTION", "not-applied", message, { file }, null, error);
 }
 
-/** Splits bytes into lines before it decodes them, so that an error can name its line. */
+/** Unlike `node:readline`, it limits a line, refuses invalid bytes, and ends no line at `\r`. */
 class LineSplitter {
   readonly #file: string;
   readonly #lineBytesMax: number;
-  #encoding: Encoding | null = null;
-  /** Bytes that cannot be searched yet: the first byte of the input, or half a UTF-16 unit. */
+  readonly #encoding: string | undefined;
+  #decoder: TextDecoder | undefined;
+  /** The first bytes, while they are too few to show a byte order mark. */
   #held: Buffer = Buffer.alloc(0);
-  #parts: Buffer[] = [];
-  #partsBytes = 0;
+  #line = "";
   #number = 1;
+  #lineOffset = 0;
   #offset = 0;
 
-  constructor(file: string, lineBytesMax: number) {
+  constructor(file: string, lineBytesMax: number, encoding?: string) {
     this.#file = file;
     this.#lineBytesMax = lineBytesMax;
+    this.#encoding = encoding;
   }
 
-  *push(chunk: Buffer): Generator<InputLine> {
-    const bytes = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk]);
-    this.#held = bytes;
-    if (this.#encoding === null && bytes.length < 2) return;
-    this.#encoding ??= this.#detect(bytes);
-    const lineFeed = LINE_FEEDS[this.#encoding];
-    const end = bytes.length - (bytes.length % lineFeed.length);
-    this.#held = bytes.subarray(end);
-    let start = 0;
-    for (let at = bytes.indexOf(lineFeed); at >= 0; at = bytes.indexOf(lineFeed, at + 1)) {
-      if (at % lineFeed.length !== 0) continue;
-      this.#add(bytes.subarray(start, at));
-      start = at + lineFeed.length;
-      yield this.#takeLine(lineFeed.length);
+  *push(chunk: Buffer, isLast: boolean = false): Generator<InputLine> {
+    const bytes = this.#decoder === undefined ? (this.#held = Buffer.concat([this.#held, chunk])) : chunk;
+    if (this.#decoder === undefined && bytes.length < 2 && !isLast) return;
+    const encoding = ENCODING_BY_MARK[bytes.toString("hex", 0, 2)] ?? this.#encoding;
+    this.#decoder ??= new TextDecoder(encoding, { fatal: true });
+    const lineFeedBytes = this.#decoder.encoding === "utf-16le" ? 2 : 1;
+    // The decoder does not say where it has failed, so it gets one line at a time.
+    for (let start = 0, end; start < bytes.length; start = end) {
+      const at = bytes.indexOf(10, start);
+      end = at < 0 ? bytes.length : Math.min(bytes.length, at + lineFeedBytes);
+      const [rest, ...nextLines] = this.#decode(bytes.subarray(start, end)).split("\n");
+      this.#line += rest!;
+      this.#offset += end - start;
+      if (this.#offset - this.#lineOffset > this.#lineBytesMax + lineFeedBytes)
+        throw this.#error(`the line is longer than ${showBytes(this.#lineBytesMax)}`);
+      for (const next of nextLines) yield this.#takeLine(next);
     }
-    this.#add(bytes.subarray(start, end));
   }
 
   *end(): Generator<InputLine> {
-    this.#add(this.#held);
-    if (this.#partsBytes > 0) yield this.#takeLine(0);
+    yield* this.push(Buffer.alloc(0), true);
+    this.#line += this.#decode();
+    if (this.#line !== "") yield this.#takeLine("");
   }
 
-  /** Without a byte order mark, UTF-16 shows by the zero byte of its first, ASCII, character. */
-  #detect(bytes: Buffer): Encoding {
-    const start = bytes.toString("hex", 0, 4);
-    if (start.startsWith("1f8b")) throw this.#error("it is compressed with gzip. Unpack it first");
-    if (/^(?:504b0304|d0cf11e0)/.test(start)) throw this.#error("it is a workbook or an archive, and no text");
-    if (/^(?:0000|fffe0000|..000000)/.test(start)) throw this.#error("it is UTF-32, or no text. Save it as UTF-8");
-    if (/^(?:fffe|..00)/.test(start)) return "UTF-16LE";
-    return /^(?:feff|00)/.test(start) ? "UTF-16BE" : "UTF-8";
-  }
-
-  #add(part: Buffer): void {
-    this.#parts.push(part);
-    this.#partsBytes += part.length;
-    const bytesMax = this.#lineBytesMax;
-    if (this.#partsBytes > bytesMax) throw this.#error(`the line is longer than ${showBytes(bytesMax)}`);
-  }
-
-  #takeLine(lineEndBytes: number): InputLine {
-    const bytes = Buffer.concat(this.#parts, this.#partsBytes);
-    const decoded = (this.#encoding ?? "UTF-8") === "UTF-8" ? this.#decodeUtf8(bytes) : this.#decodeUtf16(bytes);
+  #takeLine(next: string): InputLine {
+    const raw = this.#line;
+    if (this.#number === 1 && raw.includes("\0"))
+      throw this.#encodingError(
+        "it has zero bytes, so it may be binary, or UTF-16 without a byte order mark",
+        "utf-16le",
+      );
     // Files that were joined with `cat` have byte order marks on later lines, too.
-    const text = decoded.slice(decoded.startsWith("\uFEFF") ? 1 : 0, decoded.endsWith("\r") ? -1 : undefined);
-    this.#offset += bytes.length + lineEndBytes;
-    [this.#parts, this.#partsBytes] = [[], 0];
-    return { text, raw: decoded, number: this.#number++, endOffset: this.#offset };
+    const text = raw.slice(raw.startsWith("\uFEFF") ? 1 : 0, raw.endsWith("\r") ? -1 : undefined);
+    [this.#line, this.#lineOffset] = [next, this.#offset];
+    return { text, raw, number: this.#number++, endOffset: this.#offset };
   }
 
-  #decodeUtf8(bytes: Buffer): string {
-    const text = bytes.toString("utf8");
-    if (isUtf8(bytes)) return text;
-    const replaced = Buffer.from(text);
-    let at = bytes.findIndex((byte, index) => byte !== replaced[index]);
-    if (at < 0) at = bytes.length;
-    // The first bytes of a broken sequence may equal those of the replacement character.
-    while ((replaced[at]! & 0xc0) === 0x80) at -= 1;
-    const byte = `0x${bytes.toString("hex", at, at + 1).toUpperCase()}`;
-    throw this.#error(`byte ${at + 1} (${byte}) is not UTF-8. The file may be in Windows-1252: save it as UTF-8`);
+  /** Without `bytes`, it ends the input. */
+  #decode(bytes?: Buffer): string {
+    const decoder = this.#decoder!;
+    try {
+      return decoder.decode(bytes, { stream: bytes !== undefined });
+    } catch {
+      const why = `it is not valid ${decoder.encoding.toUpperCase()}, so it may be compressed, or in another encoding`;
+      throw this.#encodingError(why, "windows-1252");
+    }
   }
 
-  #decodeUtf16(bytes: Buffer): string {
-    const isWhole = bytes.length % 2 === 0;
-    const text = (isWhole && this.#encoding === "UTF-16BE" ? bytes.swap16() : bytes).toString("utf16le");
-    if (isWhole && !/\p{Cs}/u.test(text)) return text;
-    throw this.#error("the file begins as UTF-16, but this line is not valid UTF-16");
+  #encodingError(why: string, likelyEncoding: string): QuorateError {
+    const flag = this.#encoding === undefined ? "" : `, or name its encoding, as in --encoding ${likelyEncoding}`;
+    return this.#error(`${why}. Save it as text in UTF-8${flag}`);
   }
 
   #error(why: string): QuorateError {

@@ -17,7 +17,7 @@ import { assertCoverage } from "../../../seeded-random.ts";
 const folder = mkdtempSync(join(tmpdir(), "quorate-table-files-"));
 after(() => rmSync(folder, { recursive: true }));
 
-function read(content, { encoding, isJson, ...hints } = {}) {
+function read(content, { encoding = "utf-8", isJson, ...hints } = {}) {
   const file = join(folder, "in");
   writeFileSync(file, content);
   const all = {
@@ -99,6 +99,13 @@ for (const { what, content, hints } of [
   { what: "a separator of two bytes", content: `sep=§\n${GERMAN.replaceAll(";", "§")}` },
   { what: "tabs in UTF-16", content: Buffer.from(`\uFEFF${GERMAN.replaceAll(";", "\t")}`, "utf16le") },
   { what: "Windows-1252", content: WINDOWS, hints: { encoding: "windows-1252" } },
+  { what: "UTF-16 without a mark", content: Buffer.from(CLEAN, "utf16le"), hints: { encoding: "utf-16le" } },
+  { what: "a mark that contradicts --encoding", content: `\uFEFF${CLEAN}`, hints: { encoding: "windows-1252" } },
+  { what: "a given separator", content: GERMAN.replaceAll(";", "!"), hints: { separator: "!" } },
+  ...["2030/01/20", "2030/1/20", "20 Jan 2030", "20 January 2030", "20-JAN-2030", "Jan 20, 2030"].map((day) => ({
+    what: `the day ${day}`,
+    content: GERMAN.replace("2030-01-20", day),
+  })),
   { what: "blank rows", content: `\n${GERMAN};;;;\n \n` },
   { what: "spaces and an empty column", content: GERMAN.replaceAll(";", " ; ").replace("due", "due;") },
 ]) {
@@ -108,7 +115,9 @@ for (const { what, content, hints } of [
 }
 
 for (const { what, content, hints, message } of [
-  { what: "another encoding", content: WINDOWS, message: /line 2: .*Windows-1252/ },
+  { what: "another encoding", content: WINDOWS, message: /line 2: .*not valid UTF-8.*--encoding windows-1252/ },
+  { what: "UTF-16 without a mark", content: Buffer.from(CLEAN, "utf16le"), message: /line 1: .*--encoding utf-16le/ },
+  { what: "more commas than separators", content: "id;a, b, c\n1;x", message: /line 1: .*--separator ";"/ },
   { what: "a title", content: `Report\n${CLEAN}`, message: /line 1: no column has the name of the key/ },
   { what: "a name twice", content: "id,a,a\n1,2,3", message: /line 1: two columns have the name "a"/ },
   { what: "a short row", content: `${CLEAN}3,x`, message: /line 5: the row has only 2 of the 5 cells/ },
@@ -149,7 +158,30 @@ for (const { what, content, hints, message } of [
   { what: "two decimal marks", content: "id;a\n1;1,5\n2;1.5", message: /line 3, column "a"/ },
   { what: "a date as a count of days", content: "id,dueDate\n1,47503", message: /line 2, .* is no date/ },
   { what: "a rounded code", content: "id,ean\n1,4.00638E+12", message: /line 2, .*--column ean:text/ },
-  { what: "a local date", content: "id,a\n1,01/02/2030", message: /line 2, column "a": .*--column a:text/ },
+  {
+    what: "a local date",
+    content: "id,a\n1,01/02/2030",
+    message: /line 2, column "a": .*--date-order dmy.*--column a:text/,
+  },
+  { what: "a declared local date", content: "id,a:date\n1,13.02.2030", message: /line 2, .*--date-order/ },
+  {
+    what: "a day against its order",
+    content: "id,a:date\n1,13/02/2030",
+    hints: { dateOrder: "mdy" },
+    message: /line 2, .* must be a date/,
+  },
+  { what: "a year of two digits", content: "id,a\n1,1 Mar 24", message: /line 2, .*--column a:text/ },
+  {
+    what: "a named day that does not exist",
+    content: "id,a:date\n1,30 Feb 2030",
+    message: /line 2, .* must be a date/,
+  },
+  {
+    what: "a named day with a skipped time",
+    content: "id,a\n1,31 Mar 2024 2:30",
+    hints: BERLIN,
+    message: /line 2, .*skip this/,
+  },
   { what: "a day that does not exist", content: "id,a:date\n1,2030-02-30", message: /line 2, .* must be a date/ },
   { what: "a word among numbers", content: "id,a\n1,1\n2,N/A\n3,3", message: /line 3, .* is no number/ },
   { what: "a number that would be rounded", content: "id:number\n9007199254740993", message: /line 2, .*rounded/ },
@@ -225,6 +257,24 @@ for (const { what, content, hints, values, warning = /^$/ } of [
       (iso) => new Date(iso),
     ),
     warning: /line 2, .*truncated/,
+  },
+  {
+    what: "the day first",
+    content: "id,a\n1,01/03/2024",
+    hints: { dateOrder: "dmy" },
+    values: [new Date("2024-03-01")],
+  },
+  {
+    what: "the month first",
+    content: "id,a\n1,1/3/2024 8:30",
+    hints: { dateOrder: "mdy", ...BERLIN },
+    values: [new Date("2024-01-03T07:30Z")],
+  },
+  { what: "words among named days", content: "id,a\n1,1 Mar 2024\n2,never", values: ["1 Mar 2024", "never"] },
+  {
+    what: "words that end with a year",
+    content: "id,a\n1,Room 1 2024\n2,March 2024",
+    values: ["Room 1 2024", "March 2024"],
   },
   { what: "a day as the key", content: "a\n2012-01-01", hints: { key: "a" }, values: ["2012-01-01"] },
   { what: "NULL and the empty text", content: 'id,a\n1,\n2,""', values: [undefined, ""] },

@@ -133,7 +133,7 @@ test("a file with a bad line imports nothing, and the error names the line and t
     [`{"key":"k","value":"v","ttlMs":"60.000"}`, /"ttlMs": must be a whole number/],
     [`{"type":"delete","key":"k","value":"v"}`, /"type": must be "put"/],
     [`{"key":"${"k".repeat(1_025)}","value":"v"}`, /"key": a key must have 1 to 1024 bytes/],
-    [`{"key":"Müller","value":"v"}`, /0xFC\) is not UTF-8/],
+    [`{"key":"Müller","value":"v"}`, /it is not valid UTF-8/],
     [`{"key":`, /not valid JSON/],
     [`[{"key":"k","value":"v"}]`, /each line must be one whole JSON object/],
   ];
@@ -178,7 +178,7 @@ test("an import whose cluster goes away says which lines it wrote", async () => 
 test("an empty history gets a warning, and one in UTF-16 its verdict", async () => {
   const events = "[{:process 0 :type :invoke :f :read}\r\n{:process 0 :type :ok :f :read :value 1}]";
   const { code, stdout, stderr } = await finished(
-    start("check", fileWith(""), fileWith(Buffer.from(events, "utf16le"))),
+    start("check", fileWith(""), fileWith(Buffer.from(`\uFEFF${events}`, "utf16le"))),
   );
   assert.equal(code, 1);
   assert.match(stdout, /not linearizable, first at event 2/);

@@ -3,9 +3,9 @@ import { inputError } from "@quorate/io";
 import { shown } from "@quorate/io/json";
 import type { ColumnType, DecimalMark } from "./cells.ts";
 import type { ColumnSurvey, Sample } from "./column-survey.ts";
-import { type Column, textOrNumber, typeOption } from "./read-cell.ts";
+import { askForOrder, type Column, textOrNumber, typeOption } from "./read-cell.ts";
 import type { HeaderHints, NamedColumn } from "./read-header.ts";
-import type { TimeZone } from "./timestamps.ts";
+import { type DateOrder, needsOrder, type TimeZone } from "./timestamps.ts";
 
 /** Where the decimal mark is a comma, spreadsheets separate by semicolons. */
 const USUAL_MARKS: Readonly<Record<string, DecimalMark>> = { ",": ".", ";": "," };
@@ -14,6 +14,7 @@ const MARK_NAMES = { ".": "point", ",": "comma" } as const;
 export interface ColumnHints extends HeaderHints {
   readonly mark: DecimalMark | undefined;
   readonly timeZone: TimeZone | undefined;
+  readonly dateOrder: DateOrder | undefined;
 }
 
 export interface SurveyedColumn extends NamedColumn {
@@ -66,6 +67,7 @@ export function chooseColumns(
       hasFractions: survey.decisive !== null,
       hasFixedScale: survey.hasFixedScale && !survey.mayBeNumbering,
       timeZone: hints.timeZone,
+      dateOrder: hints.dateOrder,
     };
   });
 }
@@ -88,8 +90,9 @@ function chooseType(
 
 function guessType({ field, survey }: SurveyedColumn, hints: ColumnHints, reporter: CellReporter): ColumnType {
   const isKey = field === hints.key;
-  const type = survey.decide(hints.timeZone !== undefined);
+  const type = survey.decide(hints.timeZone !== undefined || hints.dateOrder !== undefined);
   if (typeof type !== "string") {
+    if (hints.dateOrder === undefined && needsOrder(type.cell)) throw reporter.error(field, type, askForOrder(field));
     const what =
       type.likely === null
         ? "may be text, or a number or date in a form that cannot be read"

@@ -1,5 +1,5 @@
 import { type ColumnType, type DecimalMark, parseBoolean, toNumeral } from "./cells.ts";
-import { parseDate, parseTimestamp } from "./timestamps.ts";
+import { type DateOrder, parseTimestamp } from "./timestamps.ts";
 
 /** A `code` has digits that a number would lose. A `doubtful` cell is text, or a value in a form that is not read. */
 type Look = "text" | "number" | "boolean" | "date" | "code" | "doubtful";
@@ -57,9 +57,11 @@ export class ColumnSurvey {
   #hasExactDate = false;
   #hasOnlyTAndF = true;
   readonly #hasNumberingName: boolean;
+  readonly #dateOrder: DateOrder | undefined;
   #mayBeDays: boolean;
 
-  constructor(field: string) {
+  constructor(field: string, dateOrder: DateOrder | undefined) {
+    this.#dateOrder = dateOrder;
     const words = field.replaceAll(/(?<=[a-z])(?=[A-Z])/gu, " ");
     this.#mayBeDays = DATE_NAME.test(words);
     this.#hasNumberingName = NUMBERING_NAME.test(words);
@@ -101,7 +103,7 @@ export class ColumnSurvey {
 
   /** Returns the type, or else the first cell that leaves it open, and the type that the others suggest. */
   decide(
-    hasTimeZone: boolean,
+    hasDateOption: boolean,
   ): ColumnType | { readonly line: number; readonly cell: string; readonly likely: ColumnType | null } {
     const all = [...this.#seen].sort(([, one], [, other]) => other.count - one.count);
     const total = all.reduce((sum, [, { count }]) => sum + count, 0);
@@ -109,8 +111,8 @@ export class ColumnSurvey {
     const likely = all.map(([look]) => look).find((look) => look === "number" || look === "boolean" || look === "date");
     if (countOf("code") > 0 || 2 * countOf("text") > total || (likely === undefined && countOf("text") > 0))
       return "text";
-    // Times that only an option could turn into dates do not outweigh words.
-    const hasValues = this.#hasExactDate || hasTimeZone || countOf("number") + countOf("boolean") > 0;
+    // Without an option for dates, only exact dates of ISO 8601 outweigh words.
+    const hasValues = this.#hasExactDate || hasDateOption || countOf("number") + countOf("boolean") > 0;
     if (countOf("text") > 0 && !hasValues) return "text";
     if (this.#mayBeDays && likely === "number") return { ...all[0]![1], likely: "date" };
     const odd = [...this.#seen].find(([look]) => look !== likely);
@@ -152,8 +154,9 @@ export class ColumnSurvey {
       return "number";
     }
     if (parseBoolean(cell) !== null) return "boolean";
-    if (parseTimestamp(cell) !== null) {
-      this.#hasExactDate ||= parseDate(cell) !== null;
+    const time = parseTimestamp(cell, this.#dateOrder);
+    if (time !== null) {
+      this.#hasExactDate ||= time.isIso && time.instant !== null && !time.isTruncated;
       return "date";
     }
     const plain = cell.length > 40 ? "" : cell.normalize("NFKC");

@@ -41,7 +41,7 @@ export async function exportRecords(tenant: OpenTenant, file: string, format: Fo
     const cellsOf = (record: Row): string[] =>
       columns.map(([field, type]) => (Object.hasOwn(record, field) ? showCell(record[field], type) : ""));
     let written = 0;
-    for await (const { record } of readJsonLines({ path, name: path, bytes: 0 })) {
+    for await (const { record } of readJsonLines({ path, name: path, bytes: 0, encoding: "utf-8" })) {
       progress.show(++written / count, () => `${written.toLocaleString("en")} records written`);
       yield csvLine(cellsOf(record));
     }

@@ -18,7 +18,7 @@ import {
   surveyCsv,
 } from "./read-records.ts";
 import { type CheckedRecord, RecordWriter } from "./record-writer.ts";
-import type { TimeZone } from "./timestamps.ts";
+import type { DateOrder, TimeZone } from "./timestamps.ts";
 
 const SAMPLE_RECORDS = 200;
 
@@ -27,6 +27,8 @@ export interface ImportFlags {
   readonly column: ReadonlyMap<string, ColumnType>;
   readonly decimal?: DecimalMark;
   readonly timeZone?: TimeZone;
+  readonly dateOrder?: DateOrder;
+  readonly separator?: string;
   readonly keepWhitespace: boolean;
   readonly migration?: string;
   readonly overwrite: boolean;
@@ -91,7 +93,7 @@ async function openRecords(
   key: string,
   stored: Types,
   input: InputFile,
-  { format, column, decimal, timeZone, keepWhitespace }: ImportFlags,
+  { format, column, decimal, timeZone, dateOrder, separator, keepWhitespace }: ImportFlags,
   progress: LateProgress,
 ): Promise<() => AsyncIterable<ReadRecord>> {
   const onWarning = (message: string): void => {
@@ -101,6 +103,7 @@ async function openRecords(
   if ((format ?? formatOfName(input.name) ?? (await formatOfContent(input))) === "jsonl") {
     if (column.size > 0 || decimal !== undefined) throw badOption("--column and --decimal are only for CSV");
     if (timeZone !== undefined || keepWhitespace) throw badOption("--time-zone and --keep-whitespace are only for CSV");
+    if ((dateOrder ?? separator) !== undefined) throw badOption("--date-order and --separator are only for CSV");
     // The file is read several times, and may have a rounded number in each line.
     let hasWarned = false;
     return () =>
@@ -115,6 +118,8 @@ async function openRecords(
     stored,
     mark: decimal,
     timeZone,
+    dateOrder,
+    separator,
     keepWhitespace,
     onWarning,
     onProgress: (endOffset) => progress.show(endOffset / input.bytes, () => "finding the types of the columns"),
@@ -158,7 +163,7 @@ function explain(error: QuorateError, file: string, { counts, pending }: RecordW
   const isDoubtful = error.outcome !== "not-applied";
   const place = first === undefined || "line" in error.detail ? "" : `${file}, line ${first}: `;
   const before = first === undefined ? "earlier lines" : `the lines before line ${first}`;
-  const cause = error.message.replace(/\.$/u, "").replace(/save it as UTF-8$/u, "$&, or add --encoding windows-1252");
+  const cause = error.message.replace(/\.$/u, "");
   const sentences = [
     place + cause,
     ...(written > 0 ? [`From ${before}, ${counts.added} records were added and ${counts.replaced} replaced`] : []),

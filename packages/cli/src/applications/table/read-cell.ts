@@ -6,7 +6,7 @@ import { shellWord } from "@quorate/io";
 import { keepsDigits, mayRound } from "../exact-number.ts";
 import { type ColumnType, type DecimalMark, parseBoolean, toNumeral, unguard } from "./cells.ts";
 import { parseValue } from "./record-json.ts";
-import { DATE_FORMS, instantsOf, parseTimestamp, type TimeZone } from "./timestamps.ts";
+import { DATE_FORMS, type DateOrder, instantIn, needsOrder, parseTimestamp, type TimeZone } from "./timestamps.ts";
 
 export interface Column {
   readonly field: string;
@@ -22,6 +22,7 @@ export interface Column {
   /** Whether trailing zeros only pad its numbers to the same number of decimals. */
   readonly hasFixedScale: boolean;
   readonly timeZone: TimeZone | undefined;
+  readonly dateOrder: DateOrder | undefined;
 }
 
 /** Gets the rest of a sentence that begins with the cell. It is the same for all cells with the same cause. */
@@ -64,6 +65,12 @@ export function typeOption(field: string, type: ColumnType): string {
 
 export function textOrNumber(field: string): string {
   return `Add ${typeOption(field, "text")} to keep it as written, or ${typeOption(field, "number")}`;
+}
+
+/** The rest of a sentence that begins with a cell such as 01/03/2024. */
+export function askForOrder(field: string): string {
+  const fix = "Add --date-order dmy if the day comes first, or --date-order mdy";
+  return `has its year last, and countries differ in the order of day and month. ${fix}. ${keepAsText(field)}`;
 }
 
 function readNumber(text: string, column: Column, warn: Warn): number {
@@ -118,18 +125,19 @@ function mayBeCode(text: string, numeral: string, { isKey, typeSource, hasFracti
   return !hasFractions && (WHOLE_CODE.test(text) || PHONE_NUMBER.test(text));
 }
 
-function readDate(text: string, { field, typeSource, timeZone }: Column, warn: Warn): Date {
-  const { wallMs, offsetMs, isTruncated } = parseTimestamp(text) ?? fail(`it must be ${DATE_FORMS}`);
+function readDate(text: string, { field, typeSource, timeZone, dateOrder }: Column, warn: Warn): Date {
+  const time = parseTimestamp(text, dateOrder);
+  if (time === null && dateOrder === undefined && needsOrder(text)) fail(`it ${askForOrder(field)}`);
+  const { wall, instant, isTruncated } = time ?? fail(`it must be ${DATE_FORMS}`);
   if (isTruncated && typeSource === "cells")
     fail(`a date holds only milliseconds. To drop the rest, add ${typeOption(field, "date")}. ${keepAsText(field)}`);
   if (isTruncated) warn(`is truncated to milliseconds. ${keepAsText(field)}`);
-  if (offsetMs !== null) return new Date(wallMs - offsetMs);
+  if (instant !== null) return instant;
   if (timeZone === undefined)
     fail(`it has no time zone. Add --time-zone UTC, or a zone such as Europe/Berlin. ${keepAsText(field)}`);
-  const instants = instantsOf(wallMs, timeZone);
-  if (instants.length === 1) return new Date(instants[0]!);
-  const what = instants.length === 0 ? "skip" : "repeat";
-  return fail(`the clocks of that zone ${what} this time. Add its offset to the cell, such as +01:00`);
+  const local = instantIn(timeZone, wall);
+  if (local instanceof Date) return local;
+  return fail(`the clocks of that zone ${local} this time. Add its offset to the cell, such as +01:00`);
 }
 
 function keepAsText(field: string): string {

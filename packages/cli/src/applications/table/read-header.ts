@@ -48,10 +48,11 @@ export function readHeader(file: string, { cells, line }: CsvRow, hints: HeaderH
       hints.onWarning(inputError(file, line, `the column ${shown(name)} is read as the field ${shown(field)}`).message);
     return { field, declared, given: given.get(name) ?? given.get(field) ?? null };
   });
-  if (!namesByField.has(key))
-    fail(
-      `no column has the name of the key, ${shown(key)}. The first line must name the fields, but has ${shown(cells.join())}`,
-    );
+  if (!namesByField.has(key)) {
+    const found = `The first line must name the fields, but has ${shown(cells.join())}`;
+    const fix = `If that is split in the wrong places, name the separator, as in --separator ";"`;
+    fail(`no column has the name of the key, ${shown(key)}. ${found}. ${fix}`);
+  }
   const unknown = [...given.keys()].find((name) => !names.includes(name) && !namesByField.has(name));
   if (unknown !== undefined) fail(`--column names ${shown(unknown)}, but no column has that name`);
   return columns;

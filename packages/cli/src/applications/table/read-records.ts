@@ -22,6 +22,7 @@ export interface ReadRecord {
 }
 
 export interface CsvHints extends ColumnHints {
+  readonly separator: string | undefined;
   readonly keepWhitespace: boolean;
   onWarning(message: string): void;
   onProgress(endOffset: number): void;
@@ -33,30 +34,30 @@ export function formatOfName(file: string): Format | undefined {
   return /\.csv$/iu.test(file) ? "csv" : /\.(?:jsonl|ndjson)$/iu.test(file) ? "jsonl" : undefined;
 }
 
-export async function formatOfContent({ path, name }: InputFile): Promise<Format> {
-  for await (const { text } of readLines(path, LINE_BYTES_MAX, name))
+export async function formatOfContent(input: InputFile): Promise<Format> {
+  for await (const { text } of readLines(input.path, LINE_BYTES_MAX, input))
     if (text.trim() !== "") return /^\s*(?:[{[]|\/\/)/u.test(text) ? "jsonl" : "csv";
   return "jsonl";
 }
 
 export async function* readJsonLines(
-  { path, name }: InputFile,
+  input: InputFile,
   warn: (message: string) => void = () => undefined,
 ): AsyncGenerator<ReadRecord> {
-  for await (const { text, number: line, endOffset } of readLines(path, LINE_BYTES_MAX, name)) {
+  for await (const { text, number: line, endOffset } of readLines(input.path, LINE_BYTES_MAX, input)) {
     // A lone carriage return ends no line, but may separate objects.
     for (const object of text.split("\r")) {
       if (/^\s*(?:\/\/.*)?$/u.test(object)) continue;
       if (/^\s*(?:\[|\{\s*$)/u.test(object))
-        throw inputError(name, line, "each line must be one whole JSON object. To convert a list: jq -c '.[]'");
-      yield { record: parseRecord({ file: name, text: object, line, warn }), line, endOffset };
+        throw inputError(input.name, line, "each line must be one whole JSON object. To convert a list: jq -c '.[]'");
+      yield { record: parseRecord({ file: input.name, text: object, line, warn }), line, endOffset };
     }
   }
 }
 
 /** Reads the file once to find the types of its columns. Returns a function that reads its records. */
 export async function surveyCsv(input: InputFile, hints: CsvHints): Promise<() => AsyncGenerator<ReadRecord>> {
-  const separator = await findSeparator(input);
+  const separator = hints.separator ?? (await findSeparator(input));
   const readRows = (): AsyncIterable<CsvRow> => readCsv(input, separator, hints.keepWhitespace);
   const reporter = new CellReporter(input.name, (message) => hints.onWarning(message));
   const { surveyed, hasEmptyTexts } = await surveyRows(input.name, readRows(), hints);
@@ -106,7 +107,7 @@ async function surveyRows(
     if (header === undefined) {
       header = row;
       surveyed = readHeader(file, header, hints).map(
-        (column) => column && { ...column, survey: new ColumnSurvey(column.field) },
+        (column) => column && { ...column, survey: new ColumnSurvey(column.field, hints.dateOrder) },
       );
       hasEmptyTexts = row.forms.some(({ isQuoted }, place) => !isQuoted && surveyed[place] !== null);
       continue;

@@ -86,8 +86,23 @@ export function addTable(program: Command, withCommon: (command: Command) => Com
       "UTC, +01:00 or a name such as Europe/Berlin, for times in CSV that have none",
       parseZone,
     )
+    .addOption(
+      new Option("--date-order <order>", "whether 01/03/2024 in CSV begins with the day or the month").choices([
+        "dmy",
+        "mdy",
+      ]),
+    )
+    .option(
+      "--separator <character>",
+      "between the cells of CSV, if its first line misleads; tab is a tab",
+      parseSeparator,
+    )
     .option("--keep-whitespace", "keep the spaces around unquoted text in CSV, and CRLF within cells", false)
-    .option("--encoding <name>", "such as windows-1252, for a file that is neither UTF-8 nor UTF-16", parseEncoding)
+    .option(
+      "--encoding <name>",
+      "such as windows-1252, for a file that is not UTF-8 and has no byte order mark",
+      parseEncoding,
+    )
     .action(importFrom);
   add("repair [table] [tenant]", "make the indexes agree with the records, which it never changes").action(repair);
 }
@@ -237,7 +252,7 @@ async function importFrom(
   file: string,
   options: TenantOptions & ImportFlags & { readonly encoding?: string },
 ): Promise<void> {
-  const { records, writer } = await withInputFile(parsePath(file), options.encoding, (input) =>
+  const { records, writer } = await withInputFile(parsePath(file), options.encoding ?? "utf-8", (input) =>
     withTenant(table, name, true, options, (tenant) => importRecords(tenant, input, options)),
   );
   const { counts, keptKey } = writer;
@@ -285,11 +300,15 @@ function parseMark(text: string): DecimalMark {
 }
 
 function parseZone(text: string): TimeZone {
-  try {
-    return timeZoneOf(text);
-  } catch {
-    throw new InvalidArgumentError("not UTC, an offset such as +01:00, or a zone such as Europe/Berlin");
-  }
+  const zone = timeZoneOf(text);
+  if (zone !== null) return zone;
+  throw new InvalidArgumentError("not UTC, an offset such as +01:00, or a zone such as Europe/Berlin");
+}
+
+function parseSeparator(text: string): string {
+  if (text === "tab") return "\t";
+  if (/^[^"\r\n]$/u.test(text)) return text;
+  throw new InvalidArgumentError("it must be tab, or one character other than a quote");
 }
 
 function parseEncoding(text: string): string {

@@ -1,58 +1,85 @@
-/** Reads ISO 8601 dates and SQL timestamps. No result depends on the time zone of this machine. */
+/** Reads dates and SQL timestamps. No result depends on the time zone or the language of this machine. */
+import { DateTime, FixedOffsetZone, IANAZone, type TokenParser, type Zone } from "luxon";
 
-const TIMESTAMP =
-  /^(\d{4}|[+-]\d{6})(-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(?:\.(\d+))?)?(?: ?(Z|UTC|[+-][\d:]+))?)?$/u;
-/** PostgreSQL writes seconds for the local mean times of old dates. */
-const OFFSET = /^([+-])([01]\d|2[0-3])(?::?([0-5]\d)(?::([0-5]\d))?)?$/u;
-const DAY_MS = 86_400_000;
+/** Whether 01/03/2024 begins with the day or with the month. */
+export type DateOrder = "dmy" | "mdy";
+export type TimeZone = Zone;
 
 export const DATE_FORMS = "a date such as 2030-01-20, or with a time and its zone, such as 2030-01-20T08:30:00Z";
 
+const DAY_AND_TIME = /^(.{8,18}?)(?:[T ](\d\d?:\d\d)(?:(:\d\d)(?:\.(\d+))?)?(?: ?(Z|UTC|[+-][\d:]+))?)?$/u;
+const ISO_DAY = /^(?:\d{4}|[+-]\d{6})-\d\d-\d\d$/u;
+/** Spares most texts the trial of each format. */
+const HAS_YEAR = /^\d{4}[/-]|[ ./-]\d{4}$/u;
+/** PostgreSQL writes seconds for the local mean times of old dates, which Luxon does not read. */
+const OFFSET = /^([+-])([01]\d|2[0-3])(?::?([0-5]\d)(?::([0-5]\d))?)?$/u;
+
+const IN_UTC = { zone: FixedOffsetZone.utcInstance, locale: "en-US" } as const;
+const CLEAR_DAYS = ["yyyy/M/d", "yyyy-M-d", "d MMM yyyy", "d MMMM yyyy", "d-MMM-yyyy", "MMM d, yyyy", "MMMM d, yyyy"];
+const ORDERED_DAYS = { dmy: ["d/M/yyyy", "d.M.yyyy", "d-M-yyyy"], mdy: ["M/d/yyyy", "M.d.yyyy", "M-d-yyyy"] };
+const parsers = new Map<string, TokenParser>();
+
 export interface Timestamp {
   /** The wall-clock time, read as if it were UTC. */
-  readonly wallMs: number;
+  readonly wall: DateTime;
   /** Null for a time without a zone. A day alone is its midnight in UTC. */
-  readonly offsetMs: number | null;
-  /** Whether it has a fraction of a millisecond, which `wallMs` lacks. */
+  readonly instant: Date | null;
+  /** Whether it has a fraction of a millisecond, which `wall` and `instant` lack. */
   readonly isTruncated: boolean;
+  /** Whether its day is written as in ISO 8601. */
+  readonly isIso: boolean;
 }
 
-/** Returns the offset from UTC at an instant, in milliseconds. */
-export type TimeZone = (epochMs: number) => number;
-
-export function parseTimestamp(text: string): Timestamp | null {
-  const [, year, day, time, seconds = ":00", fraction = "", zone] = TIMESTAMP.exec(text) ?? [];
-  if (year === undefined) return null;
-  const wallMs = Date.parse(`${year}${day}T${time ?? "00:00"}${seconds}.${fraction.padEnd(3, "0").slice(0, 3)}Z`);
+/** Without `order`, a day such as 01/03/2024 gives null, like any text that is not a date. */
+export function parseTimestamp(text: string, order?: DateOrder): Timestamp | null {
+  const [, day = "", time, seconds = ":00", fraction = "0", zone] = DAY_AND_TIME.exec(text) ?? [];
+  const isIso = ISO_DAY.test(day);
+  const isoDay = isIso ? day : toIsoDay(day, order);
   const offsetMs = parseOffsetMs(zone ?? "Z");
-  if (offsetMs === null || Number.isNaN(new Date(wallMs - offsetMs).getTime())) return null;
-  // JavaScript takes February 30 for a day in March.
-  if (!new Date(`${year}${day}T00:00Z`).toJSON()?.includes(`${day}T`)) return null;
+  if (isoDay === null || offsetMs === null) return null;
+  const isoTime = `${(time ?? "00:00").padStart(5, "0")}${seconds}.${fraction.slice(0, 3)}`;
+  const wall = DateTime.fromISO(`${isoDay}T${isoTime}`, IN_UTC);
+  const instant = new Date(wall.toMillis() - offsetMs);
+  if (Number.isNaN(instant.getTime())) return null;
   const lacksZone = time !== undefined && zone === undefined;
-  return { wallMs, offsetMs: lacksZone ? null : offsetMs, isTruncated: /[1-9]/u.test(fraction.slice(3)) };
+  return { wall, instant: lacksZone ? null : instant, isTruncated: /[1-9]/u.test(fraction.slice(3)), isIso };
 }
 
 /** Returns null unless the text names one instant, which a `Date` holds exactly. */
 export function parseDate(text: string): Date | null {
   const time = parseTimestamp(text);
-  if (time === null || time.offsetMs === null || time.isTruncated) return null;
-  return new Date(time.wallMs - time.offsetMs);
+  return time === null || time.isTruncated ? null : time.instant;
 }
 
-/** @throws RangeError unless the name is UTC, an offset or an IANA zone. */
-export function timeZoneOf(name: string): TimeZone {
+/** Whether a text is a date only once `--date-order` is given. */
+export function needsOrder(text: string): boolean {
+  return parseTimestamp(text) === null && (parseTimestamp(text, "dmy") ?? parseTimestamp(text, "mdy")) !== null;
+}
+
+/** Returns null unless the name is UTC, an offset or an IANA zone. */
+export function timeZoneOf(name: string): TimeZone | null {
   const fixedMs = parseOffsetMs(name.toUpperCase());
-  if (fixedMs !== null) return () => fixedMs;
+  if (fixedMs !== null) return FixedOffsetZone.instance(fixedMs / 60_000);
   // Intl would take BST for Bangladesh.
-  if (!name.includes("/")) throw new RangeError(`the time zone ${name} is ambiguous`);
-  const format = new Intl.DateTimeFormat("en-US", { timeZone: name, timeZoneName: "longOffset" });
-  return (epochMs) => parseOffsetMs(format.format(epochMs).split("GMT")[1] || "Z")!;
+  return name.includes("/") && IANAZone.isValidZone(name) ? IANAZone.create(name) : null;
 }
 
-/** Returns the instants at which the clocks of a zone show a time: none or two where daylight saving time changes. */
-export function instantsOf(wallMs: number, zone: TimeZone): readonly number[] {
-  const offsets = new Set([zone(wallMs - DAY_MS), zone(wallMs + DAY_MS)]);
-  return [...offsets].map((offsetMs) => wallMs - offsetMs).filter((epochMs) => epochMs + zone(epochMs) === wallMs);
+/** Returns the instant at which the clocks of a zone show a time, or what they do to it where their offset changes. */
+export function instantIn(zone: TimeZone, wall: DateTime): Date | "skip" | "repeat" {
+  const local = wall.setZone(zone, { keepLocalTime: true });
+  // Luxon silently moves a skipped time forward.
+  if (!local.setZone(wall.zone, { keepLocalTime: true }).equals(wall)) return "skip";
+  return local.getPossibleOffsets().length > 1 ? "repeat" : local.toJSDate();
+}
+
+function toIsoDay(day: string, order: DateOrder | undefined): string | null {
+  if (!HAS_YEAR.test(day)) return null;
+  for (const format of order === undefined ? CLEAR_DAYS : [...ORDERED_DAYS[order], ...CLEAR_DAYS]) {
+    if (!parsers.has(format)) parsers.set(format, DateTime.buildFormatParser(format, IN_UTC));
+    const parsed = DateTime.fromFormatParser(day, parsers.get(format)!, IN_UTC);
+    if (parsed.isValid) return parsed.toISODate();
+  }
+  return null;
 }
 
 function parseOffsetMs(text: string): number | null {
