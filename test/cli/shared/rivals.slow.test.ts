@@ -8,7 +8,7 @@ test("status tells a cluster from one that an emptied node has formed under the 
   const explain = () =>
     explainRivalClusters([
       ...cluster.nodes.map(({ endpoint, assembled }) => ({ endpoint, ...assembled.status() })),
-      { endpoint: "ws://older-release:7401", node: 4 },
+      { endpoint: "ws://unreachable:7401", node: 4 },
     ]);
   assert.equal(explain(), "");
   const emptied = cluster.node(3);

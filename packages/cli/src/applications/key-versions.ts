@@ -92,15 +92,11 @@ async function readOutdated(
   page: Omit<KeyedOutdatedQuery, "kind">,
   options: CallOptions,
 ): Promise<KeyedOutdatedAnswer> {
-  try {
-    const { bytes } = await caller.read(machine, encodeCbor({ kind: "outdated", ...page }), options);
-    return decodeCbor(bytes) as KeyedOutdatedAnswer;
-  } catch (error) {
-    throw explain(error);
-  }
+  const { bytes } = await caller.read(machine, encodeCbor({ kind: "outdated", ...page }), options);
+  return decodeCbor(bytes) as KeyedOutdatedAnswer;
 }
 
-/** Older nodes do not know these requests, and a log takes the command only once all nodes do. */
+/** A log refuses the command while an old version of it is in force, as it may be with `--manual-upgrades`. */
 function explain(error: unknown): unknown {
   if (!(error instanceof QuorateError) || error.code !== "BAD_COMMAND") return error;
   const words = "the cluster still runs an older release of Quorate: finish its upgrade first";

@@ -51,7 +51,7 @@ export function describeHaltedStores({ haltedReplicas, uncheckedLogs }: HaltedSt
   return lines;
 }
 
-/** Returns none if the nodes are too old, the token lacks the right, or the groups do not serve, which the nodes report. */
+/** Returns none if the token lacks the right, or if the groups do not serve, which the nodes report. */
 async function listLogs(quorate: Quorate, timeoutMs: number): Promise<string[]> {
   try {
     const names = await quorate.keyspaces({ timeoutMs });

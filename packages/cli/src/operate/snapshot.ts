@@ -204,7 +204,7 @@ function replacementWarnings({ note, head }: SavedSnapshot): string[] {
     `UNSAFE: everything acknowledged after that is lost: writes, locks, sessions, and the record of applied requests (a request may be applied twice).`,
     `UNSAFE: never start an old node of ${note.cluster} again: it would serve a different history under the same name. Move its folder aside, and keep it until you have checked the restored data.`,
     `UNSAFE: a client may believe that it still holds a lock of the old cluster, for up to its --ttl after the last old node stopped. Wait that long before you start the new cluster.`,
-    `UNSAFE: a watch that resumes from a stored revision or cursor may not notice the lost changes. Delete those that your programs have stored, and restart programs that use a client of 0.5.0 or earlier.`,
+    `UNSAFE: a watch that resumes from a stored revision or cursor may not notice the lost changes. Delete those that your programs have stored.`,
   ];
 }
 

@@ -135,7 +135,8 @@ test("a deploy tries a migration on the records, and status shows how far each t
 });
 
 test("find selects by any fields, and builds no index", async () => {
-  const notes = q.table(define("notes", { indexes: ["tag"] })).at("a");
+  // Stored tenants may have an index without a name, which `table()` refuses.
+  const notes = q.table({ ...define("notes", {}), indexes: [["tag"]] }).at("a");
   for (const record of [{ id: 1, tag: "x" }, { id: 2, tag: "x" }, { id: 3 }]) await notes.put(record);
   const layout = async () => (await q.tenants("table.notes").at("a").get("indexes")).value;
   const first = await layout();

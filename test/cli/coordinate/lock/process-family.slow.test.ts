@@ -71,7 +71,7 @@ test("the user's command begins at its first word, with or without --", async ()
     assert.equal(separateUserCommand(program, line.split(" "))?.join(" "), expected);
 });
 
-test("a line without -- is refused if release 0.1.0 took a word after the command for itself", async () => {
+test("a line without -- is refused if a word after the command may be meant for quorate", async () => {
   const program = await createProgram("all");
   for (const { line, word } of [
     { line: "lock run a job --once-per 24h --quiet", word: "--once-per" },

@@ -50,7 +50,7 @@ export async function withTenant<T>(
     const place = `table "${table}", tenant ${JSON.stringify(name)}`;
     if (stored.isNew && !mayBeNew) throw badOption(`${place} has no records. See: quorate table list ${table}`);
     const needsManifest = own === undefined && stored.key === null;
-    // A migration by a client of 0.4.0 leaves a tenant without its unique indexes.
+    // This serves stored data: a tenant that 0.4.0 has migrated lacks its unique indexes.
     const mayLackIndexes = mayBeNew && own === undefined && stored.migration !== "" && stored.isMigrated;
     const deployed =
       needsManifest || mayLackIndexes

@@ -1,8 +1,11 @@
 import type { Command } from "commander";
 
 const FLAG = /^-\D/;
-/** The flags that release 0.1.0 read anywhere before `--`. Never add one: that would refuse lines that work. */
-const OLD_FLAGS: ReadonlySet<string> = new Set(
+/**
+ * After the program, these flags may be meant for either side. Passed on, `./job --once-per 24h` would silently run
+ * each time. Never add one: that would refuse lines that work.
+ */
+const DISPUTED_FLAGS: ReadonlySet<string> = new Set(
   "--endpoints --exact --json --once-per --quiet --rev --timeout --tls --token-file --try --ttl".split(" "),
 );
 
@@ -10,7 +13,7 @@ const OLD_FLAGS: ReadonlySet<string> = new Set(
  * If the arguments name a program of the user, as in `lock run NAME PROGRAM --flag`, returns them
  * with `--` before the program, so that it gets its own flags. Returns null for other commands.
  *
- * @throws CommanderError if release 0.1.0 gave the line another meaning.
+ * @throws CommanderError if an argument of the program may be meant for quorate.
  */
 export function separateUserCommand(program: Command, args: readonly string[]): readonly string[] | null {
   let command = program;
@@ -32,18 +35,19 @@ export function separateUserCommand(program: Command, args: readonly string[]): 
 }
 
 /**
- * Returns the first of a program's arguments that release 0.1.0 took for itself. That release refused a line with a
- * flag that it did not know, so such a line has only one meaning.
+ * Returns the first of a program's arguments that may be meant for quorate. A flag that only the program can
+ * know shows that all of them are the program's.
  */
 function findDisputedWord({ options }: Command, words: readonly string[]): string | undefined {
   const end = words.indexOf("--");
   const flags = (end < 0 ? words : words.slice(0, end)).filter((word) => FLAG.test(word));
-  const wasTaken = (word: string): boolean =>
+  const mayBeOurs = (word: string): boolean =>
     ["-h", "--help"].includes(word) ||
     options.some(
-      ({ long = "", required }) => OLD_FLAGS.has(long) && (word === long || (required && word.startsWith(`${long}=`))),
+      ({ long = "", required }) =>
+        DISPUTED_FLAGS.has(long) && (word === long || (required && word.startsWith(`${long}=`))),
     );
-  return flags.every(wasTaken) ? (flags[0] ?? words[end]) : undefined;
+  return flags.every(mayBeOurs) ? (flags[0] ?? words[end]) : undefined;
 }
 
 function explain(disputed: string, program: string): string {

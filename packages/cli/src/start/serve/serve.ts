@@ -132,11 +132,7 @@ function parseLimits(text: string, earlierLimits: Readonly<Record<string, number
   for (const part of splitList(text)) {
     const match = /^(\w+)\s*=\s*(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?|Infinity)$/.exec(part);
     if (match === null)
-      throw new QuorateError(
-        "BAD_OPTION",
-        "not-applied",
-        `"${part}" is not name=number, as in checkpointEntries=10000`,
-      );
+      throw new QuorateError("BAD_OPTION", "not-applied", `"${part}" is not name=number, as in memoryBytesMax=2e9`);
     limits[match[1]!] = Number(match[2]);
   }
   return limits;
@@ -186,7 +182,7 @@ export function addServe(program: Command): void {
     .option("--arbiter-token-file <file>", "file with a token for the arbiter of a standby site", parsePath)
     .option("--insecure", "allow access from other machines without TLS; everybody there can then do everything", false)
     .option("--origins <list>", "web origins that may connect, such as https://admin.example.org", splitList)
-    .option("--limit <name=number>", "change a limit, for example checkpointEntries=10000", parseLimits, {})
+    .option("--limit <name=number>", "change a limit, for example memoryBytesMax=2e9", parseLimits, {})
     .addOption(machineOption())
     .addOption(actorsOption())
     .addOption(allowDeployOption())
