@@ -130,7 +130,7 @@ const STEP = { group: 5, why: "node 3 is drained: node 1 leads", ageMs: 130_000,
 
 test("`placement status` names steps, refusals, problems and what waits", () => {
   assert.deepEqual(describeStatus(STATUS), [
-    "node 2 controls the placement; its last plan is 3 s old",
+    "node 2 controls the placement; its last plan is 3.2 s old",
     "nothing has to move",
   ]);
   const notes = [{ text: "no leader reports, so nothing is done", groups: [7, 8] }];
@@ -148,7 +148,7 @@ test("`placement explain` says where a group is, and why", () => {
   const [group] = groupsOf(clusterOf(["", "", ""], 1).view());
   assert.deepEqual(explainGroup(group!, STEP, ["a new replica is ready"]), [
     "group 2: node 1 leads; voters on nodes 1, 2, 3; ok",
-    "2 min ago: node 3 is drained: node 1 leads",
+    "2 min 10 s ago: node 3 is drained: node 1 leads",
     "now: a new replica is ready",
   ]);
 });
