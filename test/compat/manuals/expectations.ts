@@ -12,6 +12,8 @@ export interface Expectation {
   readonly skip?: string | false;
   /** Code that provides what the example takes for granted. */
   readonly prelude?: string;
+  /** The expression of a machine that it presumes on the nodes. It then gets a cluster of its own. */
+  readonly machine?: string;
   /** Why it cannot run as it stands, and the change with which it runs. */
   readonly edit?: { readonly why: string; readonly from: string; readonly to: string };
   /** A cluster of its own keeps it from the queues and keys that other pages use under the same names. */
@@ -36,6 +38,10 @@ const THEATRE = `import { connect } from "quorate"; import { replicateSqlite, sq
   const db = await replicateSqlite(q, "theatre", "theatre.db");
   const SELL = "INSERT INTO seats (seat, owner) VALUES (?, ?)";`;
 const IDLE_SERVER = 'import { createServer } from "node:http"; createServer((_, reply) => reply.end()).listen(80);';
+const ONE_SEED = {
+  prints: lines("no failure"),
+  edit: { why: "it searches for a minute", from: "simulate({", to: "simulate({ seeds: 1," },
+};
 const TESTS_PASS = { prints: /(?:#|ℹ) pass [1-9]\d*\n(?:#|ℹ) fail 0\n/u };
 const MAIL = { prints: lines("send a mail to ann@example.org"), isEndless: true, needs: "own cluster" } as const;
 const SERVICE = {
@@ -206,7 +212,16 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "reference/api/connection 3": { prints: lines("1 A1"), needs: "own cluster" },
   "reference/api/connection 4": { prints: lines("5"), needs: "own cluster" },
   "reference/api/connection 5": { prelude: createDatabase("existing.db", "seats"), needs: "own cluster" },
-  "reference/api/keyed-machines 1": { prints: lines("false"), isEndless: true },
+  "reference/api/keyed-machines 0": {
+    machine:
+      'keyed(fromReducer({ name: "visits", version: 1, initial: 0, apply: (sum, add) => [sum + add, sum + add] }))',
+  },
+  "reference/api/keyed-machines 1": {
+    prints: lines("false"),
+    isEndless: true,
+    machine:
+      'fromReducer({ name: "stock", version: 1, initial: 0, apply: (n) => [n, null], query: (n, wanted) => n >= wanted })',
+  },
   "reference/api/keys 0": { prints: /^users\/ann online$/mu },
   "reference/api/locks 0": { prints: /^write the report with the fencing token \d+\n$/u },
   "reference/api/logs 0": { prints: /value: 'A1'/u },
@@ -231,29 +246,29 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "reference/api/recipes 6": MAIL,
   "reference/api/registers 0": {
     needs: "three clusters",
-    edit: { why: "its hosts do not exist", from: '["east:7401", "west:7401", "north:7401"]', to: "sites" },
+    edit: {
+      why: "its hosts do not exist, and another page has registers of that name",
+      from: '["east:7401", "west:7401", "north:7401"].map((address) => connect(address));\nconst status = registers({ name: "status"',
+      to: 'sites.map((address) => connect(address)); const status = registers({ name: "plain"',
+    },
   },
   "reference/api/registers 1": {
     needs: "four clusters",
+    prelude: `import { registers } from "quorate";
+    await registers({ name: "ring", stores: sites.slice(0, 3).map((address) => connect(address)) }).repair();`,
     edit: {
-      why: "its hosts do not exist, and another page has a ring of that name",
+      why: "its hosts do not exist, and another page has registers of that name",
       from: '`${name}:7401`)]));\nconst status = ringRegisters({ name: "status"',
       to: 'sites["abcd".indexOf(name)])])); const status = ringRegisters({ name: "ring"',
     },
   },
-  "reference/api/sim 0": { prints: lines("no failure"), isLong: true },
+  "reference/api/sim 0": ONE_SEED,
   "reference/api/sim 1": {
-    prints: lines("no failure"),
-    isLong: true,
+    ...ONE_SEED,
     skip: lacksPostgres,
     prelude: writeFile("schema.sql", "CREATE TABLE posts (id int)") + writeFile("server.mjs", IDLE_SERVER),
   },
-  "reference/api/sim 2": {
-    prints: lines("no failure"),
-    isLong: true,
-    skip: lacksRedis,
-    prelude: writeFile("worker.mjs", IDLE_SERVER),
-  },
+  "reference/api/sim 2": { ...ONE_SEED, skip: lacksRedis, prelude: writeFile("worker.mjs", IDLE_SERVER) },
   "reference/api/sqlite 0": {
     prelude: 'await (await replicateSqlite(connect(), "shop", "other.db")).exec("CREATE TABLE seats (name)");',
   },

@@ -12,12 +12,6 @@ import { V8_FLAGS } from "../../v8-flags.ts";
 import type { Expectation } from "./expectations.ts";
 import { type Program, toJavaScript } from "./programs.ts";
 
-/** The reference calls these machines without saying how they get onto the nodes. */
-const VISITS = `import { fromReducer, keyed } from "quorate";
-export const visits = keyed(fromReducer({ name: "visits", version: 1, initial: 0, apply: (sum, add) => [sum + add, sum + add] }));`;
-const STOCK = `import { fromReducer } from "quorate";
-export const stock = fromReducer({ name: "stock", version: 1, initial: 0, apply: (count) => [count, null], query: (count, wanted) => count >= wanted });`;
-
 interface Access {
   readonly endpoints: readonly string[];
   readonly token?: string;
@@ -39,7 +33,7 @@ export class Project {
     for (const library of ["fast-check", "drizzle-orm", "kysely", "pg"])
       symlinkSync(join(ROOT, "node_modules", library), this.#pathOf(`node_modules/${library}`));
     const ofClients = programs.filter(({ source }) => !/createNode|processes:|quorate\/paxos/u.test(source));
-    this.#modules = Object.assign({ visits: VISITS, stock: STOCK }, ...ofClients.map(({ modules }) => modules));
+    this.#modules = Object.assign({}, ...ofClients.map(({ modules }) => modules));
     this.#write(this.#modules);
   }
 
@@ -74,7 +68,7 @@ export class Project {
     });
     const { code, stdout, stderr } = await ended;
     // An idle node still takes CPU time from the examples that follow.
-    if (needs === "own cluster") await cluster.stop!();
+    if (needs === "own cluster" || expected.machine !== undefined) await cluster.stop!();
     assert.ok(code === 0 || (isEndless && child.signalCode === "SIGTERM"), `${stdout}${stderr}`);
     if (typeof prints === "string") assert.equal(stdout, prints, stderr);
     else assert.match(stdout, prints);
@@ -87,7 +81,7 @@ export class Project {
     if (edit !== undefined) assert.ok(source.includes(edit.from), edit.why);
     let text = `${prelude}\n${edit === undefined ? source : source.replace(edit.from, edit.to)}`
       .replaceAll('connect("127.0.0.1:7401")', "connect()")
-      .replaceAll("connect()", "connect(globalThis.endpoints)")
+      .replaceAll(/(?<!\.)connect\(\)/gu, "connect(globalThis.endpoints)")
       .replaceAll(/\[(?:"[\d.]+:740\d"(?:, )?)+\]/gu, "globalThis.endpoints")
       .replaceAll("10.0.0.7:8080", nodeAddress)
       .replaceAll("10.0.0.7", "127.0.0.1");
@@ -96,12 +90,16 @@ export class Project {
       text = text.replace(`"${address}"`, `"127.0.0.1:${this.#ports.get(address)}"`);
     }
     assert.doesNotMatch(toJavaScript(text), /10\.0\.0\.|:7[45]\d\d\b/u);
-    const staysConnected = /connect\(/u.test(text) && !/close\(\)|await using/u.test(text);
+    const staysConnected = /(?<!\.)connect\(/u.test(text) && !/close\(\)|await using/u.test(text);
     return staysConnected ? `${text}\nprocess.exit();` : text;
   }
 
-  #clusterFor({ modules }: Program, { needs }: Expectation): Promise<Access> {
+  #clusterFor({ modules }: Program, { needs, machine }: Expectation): Promise<Access> {
     if (needs === "tls") return (this.#securedNode ??= this.#startSecuredNode());
+    if (machine !== undefined) {
+      this.#write({ presumed: `import { fromReducer, keyed } from "quorate"; export const presumed = ${machine};` });
+      return this.#startClusterWith(["presumed"]);
+    }
     if (needs === "own cluster") return this.#startClusterWith(Object.keys(modules));
     return (this.#cluster ??= this.#startClusterWith(Object.keys(this.#modules)));
   }
