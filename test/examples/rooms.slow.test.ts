@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type At, connect, type KeyedClient, type KeyedMachineDefinition, type Quorate } from "quorate";
+import { keysQuery } from "../machine/rooms/keyed/keys-query.ts";
 import { releaseTest } from "../abridged.ts";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { type ChatServers, startChatServers } from "./chat-servers.ts";
@@ -196,10 +197,10 @@ test("a room is deleted when it has been empty for ten minutes", () => {
   const at = { session: 7, logTimeMs: 0, revision: 1, version: 1 } as At;
   const keysAfter = (logTimeMs: number): unknown => {
     machine.advance!({ ...at, logTimeMs });
-    return machine.query!({ kind: "list", after: "", limit: 10 }, { ...at, logTimeMs });
+    return machine.query!(keysQuery(10), { ...at, logTimeMs });
   };
   machine.apply(["kitchen", { join: "Ann" }], at);
   machine.sessionEnded!(7, { ...at, logTimeMs: 1_000 });
-  assert.deepEqual(keysAfter(600_999), { kind: "list", keys: ["kitchen"], more: false });
-  assert.deepEqual(keysAfter(601_000), { kind: "list", keys: [], more: false });
+  assert.deepEqual(keysAfter(600_999), { kind: "page", keys: ["kitchen"], values: [], next: null });
+  assert.deepEqual(keysAfter(601_000), { kind: "page", keys: [], values: [], next: null });
 });

@@ -77,7 +77,7 @@ test("rights for rooms cover no wider span, no request for the whole machine, an
     { kind: "call", machine: "counter", command: Uint8Array.of(0x82) },
     { kind: "call", machine: "counter/x", command: encodeCbor(["a", 1]) },
     { kind: "call", machine: "kv", command: encodeCbor(["a", 1]) },
-    { kind: "read", machine: "counter", query: encodeCbor({ kind: "list", key: "a", after: "", limit: 1 }) },
+    { kind: "read", machine: "counter", query: encodeCbor({ kind: "outdated", key: "a", after: "", limit: 1 }) },
   ])
     assert.ok(!may(everyRoom, frame), JSON.stringify(frame));
   assert.ok(!may(ann, claim(spanOfKey(routingKeyOfRoom("all/1")))));

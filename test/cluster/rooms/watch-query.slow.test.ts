@@ -6,6 +6,7 @@ import { watchQuery } from "@quorate/sdk/client-exports";
 import { collect } from "../ranges/range-cluster.ts";
 import { startCluster } from "../virtual-cluster.ts";
 import { inboxes, move, sales } from "./shop.ts";
+import { keysQuery } from "../../machine/rooms/keyed/keys-query.ts";
 
 /** A number stands for a text of that many MiB. */
 const reducer = {
@@ -130,7 +131,7 @@ test("a query sees the present date on every node of an idle group, which is idl
 test("a followed query reaches no room but the one for which the rights were checked", async (t) => {
   const q = (await startCluster(t, { nodes: 1, machines })).connect();
   const ofRooms = q.client.groups.callerOf("sheets", "mine");
-  const list = { kind: "list", after: "", limit: 1 };
+  const list = keysQuery(1);
   for (const { caller, machine, query, prefix } of [
     { caller: ofRooms, machine: "sheets", query: { kind: "ask", key: "other", query: "a" }, prefix: "mine" },
     { caller: ofRooms, machine: "sheets", query: { ...list, key: "mine" }, prefix: "mine" },

@@ -77,7 +77,7 @@ test("a refusal is settled: a copy of the request gets the same answer, also aft
 test("machines without keys, and queries that concern no single key, are answered by every group", () => {
   const log = logOfGroup(3);
   assert.equal(log.note(log.open(5000), 1, "a").error, "");
-  log.composite.query("counter", encodeCbor({ kind: "list", after: "", limit: 9 }));
+  log.composite.query("counter", encodeCbor({ kind: "outdated", after: "", limit: 9 }));
 });
 
 test("a log without the machine owns all keys", () => {

@@ -87,8 +87,6 @@ export interface OwnedRanges {
   requireOwned(machine: string, span: Span): void;
   /** For `apply`: throws if the command must wait for owned keys that `spansOfCommand` could not name. Undo it then. */
   requireAdmitted(machine: string, accesses: readonly Access[], at: At): void;
-  /** Returns the positions with which the log began. Throws `BAD_COMMAND` if keys of the machine have moved. */
-  unmovedPositions(machine: string): readonly (readonly [from: number, end: number])[];
   /** For queries: throws unless all of `span` can be read now. */
   requireReadable(machine: string, span: Span): void;
   /**

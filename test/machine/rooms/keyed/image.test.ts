@@ -4,6 +4,7 @@ import { encodeCbor } from "@quorate/base";
 import { readWholeImage, recordImage } from "@quorate/machine";
 import { keyedParts } from "../../../../packages/machine/src/rooms/keyed/image.ts";
 import { Group, rooms } from "../../keyed-group.ts";
+import { keysQuery } from "./keys-query.ts";
 
 /** Restores an image that says that it has `count` keys. */
 function restore(count: number, keys: string, hasInitial = true) {
@@ -14,7 +15,7 @@ function restore(count: number, keys: string, hasInitial = true) {
 }
 
 test("an image must have its initial state, and as many keys as it says, in ascending order", () => {
-  assert.deepEqual(restore(2, "ab").query({ kind: "list", after: "", limit: 9 }).keys, ["a", "b"]);
+  assert.deepEqual(restore(2, "ab").query(keysQuery(9)).keys, ["a", "b"]);
   for (const [count, keys] of [
     [2, "ba"],
     [2, "aa"],

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { positionOf } from "@quorate/ranges";
-import { listKeys, listOutdatedKeys } from "../../../../packages/machine/src/rooms/keyed/key-lists.ts";
+import { listOutdatedKeys } from "../../../../packages/machine/src/rooms/keyed/key-lists.ts";
 
 /** Keys in ascending order, with the given versions. Each state has `size` bytes. */
 function statesOf(versions: readonly number[], size = 1) {
@@ -27,13 +26,4 @@ test("a page of outdated keys ends at its limit, above 256 KiB, or after 20,000 
   assert.deepEqual(outdated(statesOf([1, 1, 1], 256 << 10)), [2, "100001"]);
   assert.deepEqual(outdated(statesOf([...Array(20_000).fill(2), 1])), [0, "119999"]);
   assert.deepEqual(outdated(statesOf([2, 2]), 0), [0, null]);
-});
-
-test("a client of an older release never gets an empty page before the last one", () => {
-  const states = {
-    after: (after: string) => (after === "" ? [...Array(20_000).fill({ key: "a" }), { key: "b" }] : [{ key: "b" }]),
-    rows: { pageRowsMax: Infinity },
-  };
-  const ranges = { unmovedPositions: () => [[positionOf("b"), positionOf("b") + 1]], listBlocked: () => [] };
-  assert.deepEqual(listKeys("m", states, ranges, { after: "", limit: 9 }), { kind: "list", keys: ["b"], more: false });
 });

@@ -5,6 +5,7 @@ import { compose, fromReducer, keyed, machineAddress } from "@quorate/machine";
 import { MailGroup } from "../../system/effects/mail.ts";
 import { Group, overflow, recorder, reserve, resolve, write } from "../../keyed-group.ts";
 import { restored } from "../../log-of-machines.ts";
+import { keysQuery } from "./keys-query.ts";
 
 const FIRST = { session: 3, "quorate.ranges": 2, rooms: 1 };
 const release = (version: number, fields = {}) =>
@@ -43,7 +44,7 @@ test("one clock step fires at most 1,000 timers with dates", () => {
   const at = { revision: 1, logTimeMs: 0, session: 0, version: 1 };
   for (let key = 0; key <= 1_000; key++) machine.apply([`${key}`, null], at);
   machine.advance(at);
-  assert.deepEqual(machine.query({ kind: "list", after: "", limit: 9 }, at).keys, ["999"]);
+  assert.deepEqual(machine.query(keysQuery(9), at).keys, ["999"]);
 });
 
 test("a command takes an extra revision only if the timer of its own room is overdue", () => {
@@ -74,7 +75,7 @@ test("a watch that is closed twice does not end a later watch of its room", () =
 test("requests with a bad key, kind or limit are refused", () => {
   const group = new Group();
   for (const request of ["", null, 7, { tag: -1 }]) assert.throws(() => group.watch(request), /expected/);
-  for (const query of [null, { kind: "ask", key: "", query: null }, { kind: "list", after: "", limit: 0 }])
+  for (const query of [null, { kind: "ask", key: "", query: null }, keysQuery(0)])
     assert.throws(() => group.ask(query), /expected/);
   for (const command of [null, "x", { convert: [""] }])
     assert.match(group.send("rooms", encodeCbor(["", command])).reason, /expected a key/);

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { compose, encodeBatch, fromReducer, keyed, type KeyedShape, machineAddress } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import { imageBytes, LogOfMachines, restored } from "../../log-of-machines.ts";
+import { keysQuery } from "./keys-query.ts";
 
 interface Room {
   readonly users: Readonly<Record<string, number>>;
@@ -53,8 +54,7 @@ for (const { name, run } of machineSuite(rooms, {
     const user = `user-${Math.floor(random() * 3)}`;
     return [key, random() < 0.4 ? { kind: "join", user } : random() < 0.2 ? { kind: "close" } : { kind: "say", text }];
   },
-  query: (random): KeyedShape<Room, RoomCommand, number, string, boolean>["query"] =>
-    random() < 0.5 ? { kind: "ask", key: "room-1", query: "hello" } : { kind: "list", after: "", limit: 2 },
+  query: (random) => (random() < 0.5 ? { kind: "ask", key: "room-1", query: "hello" } : keysQuery(2)),
   watch: () => "room-1",
 })) {
   test(name, run);
@@ -94,8 +94,8 @@ class Keys<State, Command, Result, Query, Answer> {
   }
 
   keys(): readonly string[] {
-    const answer = this.query({ kind: "list", after: "", limit: 1_000 });
-    return answer.kind === "list" ? answer.keys : assert.fail();
+    const answer = this.query(keysQuery(1_000));
+    return answer.kind === "page" ? answer.keys : assert.fail();
   }
 }
 
@@ -103,8 +103,8 @@ test("keys are listed in order, page by page", () => {
   const chat = new Keys(rooms);
   const session = chat.log.open(10_000);
   for (const key of ["c", "a", "b"]) chat.call(session, key, { kind: "say", text: "hello" });
-  assert.deepEqual(chat.query({ kind: "list", after: "", limit: 2 }), { kind: "list", keys: ["a", "b"], more: true });
-  assert.deepEqual(chat.query({ kind: "list", after: "b", limit: 2 }), { kind: "list", keys: ["c"], more: false });
+  assert.deepEqual(chat.query(keysQuery(2)), { kind: "page", keys: ["a", "b"], values: [], next: "b" });
+  assert.deepEqual(chat.query(keysQuery(2, "b")), { kind: "page", keys: ["c"], values: [], next: null });
 });
 
 test("a timer that fails stands still until the next command, and the others go on", () => {

@@ -222,9 +222,6 @@ test("rules 39, 40 and 42: a move keeps revisions and the time left, ends sessio
   assert.notEqual(decodeCbor(target.call("x").bytes), source.session);
   source.resolve("m");
   assert.deepEqual([places(), source.call("x").error], [[["forwarded", 3]], "WRONG_GROUP"]);
-  assert.throws(() => source.log.composite.query("rooms", encodeCbor({ kind: "list", after: "", limit: 9 })), {
-    code: "BAD_COMMAND",
-  });
 });
 
 test("rule 28: a part that overflows the stack aborts alike, whether a replica resumes or skips it", () => {

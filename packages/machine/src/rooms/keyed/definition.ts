@@ -7,7 +7,7 @@ import type { KeyMemory } from "./key-memory.ts";
 
 /** Maximum length of a key, in UTF-16 code units. The minimum is 1. */
 export const KEY_LENGTH_MAX = 512;
-/** Maximum number of keys in one answer to a {@link KeyedListQuery}. */
+/** Maximum number of keys in one answer to a {@link KeyedPageQuery}. */
 export const KEY_LIST_MAX = 1_000;
 
 /** A query to the state machine of one key. */
@@ -20,16 +20,8 @@ export interface KeyedAskQuery<Query> {
 /** What a strong read of a room throws while its leader has a timer to fire. See `ignoresTimer`. */
 export const TIMER_DUE: QuorateError = new QuorateError("OVERLOADED", "not-applied", "the timer of the room is due");
 
-/**
- * Asks for one page of the stored keys, in ascending order of their UTF-16 code units. A key is
- * stored once a command has changed its state.
- */
 export interface KeyedListQuery {
   readonly kind: "list";
-  /** The page begins after this key. With an empty string, it begins with the first key. */
-  readonly after: string;
-  /** Maximum number of keys in the page: 1 to `KEY_LIST_MAX`. */
-  readonly limit: number;
 }
 
 /** Like {@link KeyedAskQuery}, for `transact`. The answer also says whether the key is stored. */
@@ -39,12 +31,17 @@ export interface KeyedPeekQuery<Query> {
   readonly query: Query;
 }
 
-/** Like {@link KeyedListQuery}, but the group must own `positions`, and lists only their keys. */
+/**
+ * Asks for one page of the stored keys at `positions`, which the group must own, in ascending order of their UTF-16
+ * code units. A key is stored once a command has changed its state.
+ */
 export interface KeyedPageQuery<Query> {
   readonly kind: "page";
   readonly positions: readonly (readonly [from: number, end: number])[];
   readonly prefix: string;
+  /** The page begins after this key. With an empty string, it begins with the first key. */
   readonly after: string;
+  /** Maximum number of keys in the page: 1 to `KEY_LIST_MAX`. */
   readonly limit: number;
   /** What the page has for each key: nothing more, its state, a record for an export, or the answer to a query. */
   readonly content: "keys" | "states" | "records" | { readonly query: Query };
@@ -53,7 +50,7 @@ export interface KeyedPageQuery<Query> {
 /** Asks how many keys each version has, and for one page of the keys that are not in the version in force. */
 export interface KeyedOutdatedQuery {
   readonly kind: "outdated";
-  /** As in {@link KeyedListQuery}, but `limit` may be 0. */
+  /** As in {@link KeyedPageQuery}, but `limit` may be 0. */
   readonly after: string;
   readonly limit: number;
 }
@@ -92,10 +89,8 @@ export interface RestartTimers {
 export interface KeyedShape<State, Command, Result, Query, Answer> {
   command: readonly [key: string, command: Command];
   result: Result;
-  query: KeyedAskQuery<Query> | KeyedListQuery;
-  answer:
-    | { readonly kind: "ask"; readonly answer: Answer }
-    | { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean };
+  query: KeyedAskQuery<Query>;
+  answer: { readonly kind: "ask"; readonly answer: Answer };
   /** The key to watch. */
   watch: string;
   event: State;

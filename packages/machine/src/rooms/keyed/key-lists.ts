@@ -1,14 +1,5 @@
 import { Knob } from "@quorate/base";
-import { POSITIONS } from "@quorate/ranges";
-import type { OwnedRanges } from "../../contract/shardable.ts";
-import { readPage } from "./key-pages.ts";
-import type {
-  KeyedListQuery,
-  KeyedOutdatedAnswer,
-  KeyedOutdatedQuery,
-  StoppedTimersAnswer,
-  StoppedTimersQuery,
-} from "./definition.ts";
+import type { KeyedOutdatedAnswer, KeyedOutdatedQuery, StoppedTimersAnswer, StoppedTimersQuery } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
 import type { StoredKey } from "./stored-key.ts";
 import { countKeysBelow } from "./upgrade-proofs.ts";
@@ -16,28 +7,6 @@ import { countKeysBelow } from "./upgrade-proofs.ts";
 /** These keep one query short, and the command that converts its keys. */
 const SCANNED_KEYS_MAX = 20_000;
 const OUTDATED_BYTES_MAX = /* @__PURE__ */ new Knob("rooms.outdatedBytesMax", 256 << 10);
-
-/** Answers the clients of releases that know no moves. For them, an empty page is the last one. */
-export function listKeys<State>(
-  machine: string,
-  states: KeyStates<State>,
-  ranges: OwnedRanges | null,
-  { after, limit }: KeyedListQuery,
-): { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean } {
-  const positions = ranges?.unmovedPositions(machine) ?? [[0, POSITIONS] as const];
-  for (let cursor = after; ;) {
-    const { rooms, next } = readPage(machine, states, ranges, {
-      positions,
-      prefix: "",
-      after: cursor,
-      limit,
-      content: "keys",
-    });
-    if (rooms.length > 0 || next === null)
-      return { kind: "list", keys: rooms.map(({ key }) => key), more: next !== null };
-    cursor = next;
-  }
-}
 
 export function listOutdatedKeys<State>(
   states: KeyStates<State>,

@@ -46,7 +46,7 @@ import {
 import { type KeyedHead, keyedImage, keyedImageWithoutRows, keyedParts } from "./image.ts";
 import { FIRED_MAX, type KeyStates } from "./key-states.ts";
 import { DATE_BASE_MS, isDate } from "../../system/date/due-dates.ts";
-import { listKeys, listOutdatedKeys, listStoppedTimers } from "./key-lists.ts";
+import { listOutdatedKeys, listStoppedTimers } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
 import {
@@ -358,8 +358,6 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
         return this.#readPage(query, at);
       case "ranking":
         return this.#feed.ranking.read(this.#states, query, at.revision);
-      case "list":
-        return listKeys(this.#kind.name, this.#states, this.#context.ranges ?? null, query);
       case "outdated":
         return listOutdatedKeys(this.#states, this.#version, query);
       case "stopped":

@@ -224,7 +224,6 @@ function createKeyedQueryCheck<Query>(
     const options = { ...inPieces, ...(ignoresTimer === true && { ignoresTimer }) };
     if (kind === "ask") return { kind, key: checkKey(key), query: check(query), ...options };
     if (kind === "peek") return { kind, key: checkKey(key), query: check(query), ...options };
-    if (kind === "list") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
     if (kind === "stopped") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
     if (kind === "outdated") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 0, KEY_LIST_MAX) };
     if (kind === "ranking")
@@ -247,6 +246,6 @@ function createKeyedQueryCheck<Query>(
             : { query: check((content as { readonly query: unknown }).query) },
       };
     }
-    throw new TypeError(`expected a query of kind "ask", "peek", "list", "page" or "outdated", not ${String(kind)}`);
+    throw new TypeError(`expected a query of kind "ask", "peek", "page" or "outdated", not ${String(kind)}`);
   };
 }

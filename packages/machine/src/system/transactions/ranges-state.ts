@@ -1,6 +1,6 @@
 import { intersect, isOneKey, type Span, spanOfKey } from "@quorate/ranges";
 import type { LogRanges } from "../../contract/extensions.ts";
-import { refusedRequest, wrongGroup } from "../../contract/refusals.ts";
+import { wrongGroup } from "../../contract/refusals.ts";
 import { KEY_RESERVED } from "../../contract/refuse.ts";
 import { Claims } from "./claims.ts";
 import type { Claimant, HalfTransaction } from "./commands.ts";
@@ -159,15 +159,6 @@ export class RangesState implements LogRanges {
   requireOwned(machine: string, span: Span): void {
     if (this.isClosed) throw KEY_RESERVED;
     if (span.from < span.end && !this.ownership.owns(machine, span)) throw wrongGroup(machine);
-  }
-
-  unmovedPositions(machine: string): OwnedPositions {
-    if (this.ownership.moved.has(machine))
-      throw refusedRequest(
-        machine,
-        "its keys have moved between groups, so this client cannot list them. Upgrade the client",
-      );
-    return this.ownership.initial;
   }
 
   /** @param isAlone - whether the query reads no other span. */
