@@ -28,14 +28,8 @@ export class TableClient {
     return release === 2 ? { ...TABLES[name][release], record: CONVERTING } : TABLES[name][release];
   }
 
-  /** Returns the operations that stand for a drawn one. The last release left gaps in the numbers of a transaction. */
-  adapt(operation, isInTransaction: boolean) {
-    if (operation[0] === "first") return [];
-    return isInTransaction && operation[0] === "nextNumber" ? [] : [operation];
-  }
-
   async call(release: number, place: string, operation) {
-    return this.#perform(this.#q, release, place, this.adapt(operation, false));
+    return this.#perform(this.#q, release, place, operation);
   }
 
   async readSeveral(release: number, place: string, operation) {
@@ -49,7 +43,7 @@ export class TableClient {
       const answers = [];
       // A function that throws may do so in the trial run, whose numbers skip the keys of records.
       for (const [place, operation] of parts.filter(([, [method]]) => !throws || method !== "nextNumber"))
-        answers.push(await this.#perform(tx, release, place, this.adapt(operation, true)));
+        answers.push(await this.#perform(tx, release, place, operation));
       if (throws) throw Object.assign(new Error("on purpose"), { answers });
       return answers;
     };
@@ -80,16 +74,12 @@ export class TableClient {
   /** A transaction takes only one object for each table. */
   readonly #definitions = new Map<string, unknown>();
 
-  async #perform(scope, release: number, place: string, operations) {
+  async #perform(scope, release: number, place: string, [method, ...parameters]) {
     const [name, tenant] = place.split("/");
     const id = `${name} ${release}`;
     if (!this.#definitions.has(id)) this.#definitions.set(id, this.definitionOf(name, release));
     const handle = scope.table(this.#definitions.get(id)).at(tenant);
-    const answers = [];
-    for (const [method, ...parameters] of operations) {
-      if (method === "put" || method === "insert") parameters[0] = { ...parameters[0], stamp: ++this.#stamp };
-      answers.push(await perform(handle, [method, ...parameters]));
-    }
-    return answers;
+    if (method === "put" || method === "insert") parameters[0] = { ...parameters[0], stamp: ++this.#stamp };
+    return perform(handle, [method, ...parameters]);
   }
 }
