@@ -13,7 +13,6 @@ const REASON_MEANINGS: { readonly [R in Reason]: string } = {
   "needs-admin": "The request needs a token with the role admin.",
   "needs-pause": "The group can be backed up only while transactions are paused. A backup does that automatically.",
   "code-does-not-load": "A node cannot load the bundle of a deploy.",
-  "older-node": "A node of release 0.1.0 does not know the query.",
   "not-understood": "The machine cannot decode the request, or not all nodes run a release that can.",
   "lock-busy": "Another client holds the lock or is ahead in its queue, or a lock delay is running.",
   "lock-held-by-self": "The client has waited for a lock that it holds. Locks are not re-entrant.",

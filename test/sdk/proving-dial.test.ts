@@ -89,7 +89,7 @@ async function startGuardedNode(context: TestContext, countSession: Rights["coun
   let isCurrent = true;
   const admit = (): Rights => {
     isCurrent = true;
-    return { isAdmin: false, isCurrent: () => isCurrent, findRefusal: () => "", countSession };
+    return { isAdmin: false, isCurrent: () => isCurrent, findRefusal: () => null, countSession };
   };
   const clients = createClientPort({
     cluster: "c",

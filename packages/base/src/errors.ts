@@ -1,5 +1,5 @@
 import { brandClass } from "./copies.ts";
-import { readReason, type Reason } from "./reasons.ts";
+import { type Reason, REASONS } from "./reasons.ts";
 
 /**
  * Every error code; docs/reference/errors.md has the outcomes of each, and what to do. `DEADLINE`, `ABORTED`, `CLOSED`,
@@ -179,6 +179,7 @@ export class QuorateError extends Error {
   /** Numbers and names from the message, for programs to read. */
   readonly detail: Detail;
 
+  /** @param reason - by default, that of `cause`. It is dropped if it belongs to another code. */
   constructor(
     code: Code,
     outcome: Outcome,
@@ -186,12 +187,13 @@ export class QuorateError extends Error {
     detail: Detail = {},
     request: RequestId | null = null,
     cause?: unknown,
+    reason: Reason | null = cause instanceof QuorateError ? cause.reason : null,
   ) {
     // A message may quote the error of an auxiliary request, whose doubt does not concern this outcome.
     super(outcome === "unknown" ? message : `${message}`.replaceAll(` ${SETTLE_HINT}`, ""), { cause });
     this.name = "QuorateError";
     this.code = code;
-    this.reason = readReason(code, this.message);
+    this.reason = reason !== null && REASONS[reason]?.code === code ? reason : null;
     this.outcome = outcome;
     this.request = request;
     this.detail = detail;
@@ -200,6 +202,11 @@ export class QuorateError extends Error {
   static {
     brandClass(this, "QuorateError");
   }
+}
+
+/** Returns the error for a request that was not applied. The reason decides its code. */
+export function errorWithReason(reason: Reason, message: string, detail: Detail = {}, cause?: unknown): QuorateError {
+  return new QuorateError(REASONS[reason].code, "not-applied", message, detail, null, cause, reason);
 }
 
 /** What an error code means, and what to do about it: one line each. */

@@ -1,9 +1,10 @@
 /**
- * The only place that derives a reason from the words of a message.
+ * The reasons of errors, and the only place that derives one from stored words.
  *
- * Logs store and checksum refusals as words, and frames have no room for a further field: an older peer would close
- * the connection. So the words are how a reason is encoded, and every release looks for them. Never change them.
+ * Whoever creates an error gives it its reason, and frames carry that as a field. But logs store and checksum refusals
+ * as words, and clients of 0.8.0 look for the words in each message. So never change them.
  */
+import type { Code } from "./errors.ts";
 
 /** Tells apart errors with the same code. It is stable between releases, and the list grows. */
 export type Reason =
@@ -15,7 +16,6 @@ export type Reason =
   | "needs-admin"
   | "needs-pause"
   | "code-does-not-load"
-  | "older-node"
   | "not-understood"
   | "lock-busy"
   | "lock-held-by-self"
@@ -29,13 +29,11 @@ export type Reason =
   | "not-a-member";
 
 interface ReasonEntry {
-  readonly code: string;
+  readonly code: Code;
   /** A message with this reason contains them. */
   readonly words: string;
-  readonly otherWords?: readonly string[];
 }
 
-/** The first entry that fits applies. */
 export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
   "key-reserved": {
     code: "OVERLOADED",
@@ -69,15 +67,9 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
     code: "BAD_COMMAND",
     words: "the code does not load",
   },
-  // Later releases go on with a colon, and say what is wrong.
-  "older-node": {
-    code: "BAD_COMMAND",
-    words: "it does not understand the request.",
-  },
   "not-understood": {
     code: "BAD_COMMAND",
     words: "does not understand the",
-    otherWords: ["not an empty text", "not all nodes"],
   },
   "lock-busy": {
     code: "DEADLINE",
@@ -114,7 +106,6 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
   "leader-busy": {
     code: "BAD_OPTION",
     words: "a membership change is already in progress",
-    otherWords: ["does not lead, or is not open yet", "lacks too many entries to take over soon"],
   },
   "not-a-member": {
     code: "BAD_OPTION",
@@ -122,12 +113,44 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
   },
 };
 
-const ENTRIES = Object.entries(REASONS) as readonly [Reason, ReasonEntry][];
+/** In the message of a `REFUSED` error, the text of the refusal follows these words. Error frames carry no `detail`. */
+export const REFUSAL_MARK = "the machine refused it: ";
 
-export function readReason(code: string, message: string): Reason | null {
-  const fits = ({ words, otherWords = [] }: ReasonEntry): boolean =>
-    message.includes(words) || otherWords.some((each) => message.includes(each));
-  return ENTRIES.find(([, entry]) => entry.code === code && fits(entry))?.[0] ?? null;
+/** What a log stores for a command that its machine cannot decode. */
+export const NOT_UNDERSTOOD = "the machine does not understand the command";
+
+/** How a keyspace names a record. Users' names and keys are quoted, so they cannot pass for the words that follow. */
+const RECORD = /^table "[^"]*", tenant "(?:[^"\\]|\\.)*", key (?:"(?:[^"\\]|\\.)*"|[^\s"]+): /u;
+
+/**
+ * Returns the reason of a stored result, or of the part of a transaction. Only Quorate's own text has one, so a user's
+ * refusal that quotes some of its words has none.
+ */
+export function readStoredReason(code: string, text: string): Reason | null {
+  const ifBegins = (reason: Reason, start = 0): Reason | null =>
+    text.startsWith(REASONS[reason].words, start) ? reason : null;
+  switch (code) {
+    case "OVERLOADED":
+      return ifBegins("key-reserved");
+    case "NOT_ACTIVE":
+      return ifBegins("deploy-behind") ?? ifBegins("date-unknown");
+    case "BAD_COMMAND":
+      return text === NOT_UNDERSTOOD ? "not-understood" : null;
+    case "UNKNOWN_MACHINE":
+      return text.endsWith(` machine ${REASONS["no-application"].words}`) ? "no-application" : null;
+    case "REFUSED": {
+      const record = RECORD.exec(text);
+      if (record !== null) return ifBegins("not-unique", record[0].length);
+      return text === REASONS["backlog-full"].words ? "backlog-full" : null;
+    }
+    default:
+      return null;
+  }
+}
+
+/** Returns the reason of an `UNKNOWN_MACHINE` error about `machine`. */
+export function reasonOfUnknown(machine: string): Reason | null {
+  return machine === "quorate.app" ? "no-application" : null;
 }
 
 /** The words of reasons that only Quorate's own code acts on. They reach it in refusals, aborts and stored orders. */
@@ -161,26 +184,6 @@ export function readSplitReason(order: { readonly why: string }): SplitReason | 
 /** Returns the nodes that a note of the planner is about. */
 export function readNotedNodes(note: { readonly text: string }): readonly number[] {
   return [...note.text.matchAll(/\bnode (\d+)/gu)].map(([, id]) => Number(id));
-}
-
-/** Whether the reason with which a client has closed its connection is that of the first release for a newer frame. */
-export function isUnknownFrame(closeReason: string): boolean {
-  return /tag \d+ is not known here$/u.test(closeReason);
-}
-
-/** Whether an older node cannot decode a request to `machine`. The name tells that from what a user's query has thrown. */
-export function isUnknownRequest(error: { readonly code: string; readonly message: string }, machine: string): boolean {
-  return error.code === "BAD_COMMAND" && error.message.includes(`"${machine}": it does not understand the request`);
-}
-
-/** For standby reports up to 0.7.0, which have no flag. Each of their problems with the arbiter names it. */
-export function isAboutArbiter(problem: string): boolean {
-  return /\b(?:the|an) arbiter\b/u.test(problem);
-}
-
-/** For a status up to 0.7.0, which names its unreachable peers only in these lines. */
-export function readUnreachableNode(line: string): number {
-  return Number(/^cannot connect to node (\d+) /u.exec(line)?.[1] ?? 0);
 }
 
 /** Whether 0.5.0 ran a SQL statement that now has this error, with the clock, random numbers and build of each replica. */

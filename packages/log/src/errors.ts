@@ -1,4 +1,5 @@
-import { type Code, type Outcome, QuorateError, type RequestId } from "@quorate/base";
+import { type Refusal } from "@quorate/paxos";
+import { type Code, errorWithReason, type Outcome, QuorateError, type RequestId } from "@quorate/base";
 
 /**
  * Creates the error for a request to a node that does not lead the group. `outcome` is `unknown` if
@@ -79,8 +80,9 @@ export function malformed(group: number, why: string, request: RequestId): Quora
 }
 
 /** Creates the error for an operator's request that the engine refused. Nothing was changed. */
-export function requestRefused(group: number, leader: number, leads: boolean, why: string): QuorateError {
+export function requestRefused(group: number, leader: number, leads: boolean, { why, isBusy }: Refusal): QuorateError {
   const words = `group ${group} refused the request: ${why}`;
+  if (leads && isBusy === true) return errorWithReason("leader-busy", words, { group, leader });
   return new QuorateError(leads ? "BAD_OPTION" : "NO_LEADER", "not-applied", words, { group, leader });
 }
 

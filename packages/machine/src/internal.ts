@@ -244,7 +244,7 @@ export type { Wake } from "./contract/wake.ts";
 export { findSettledNumber } from "./session/command.ts";
 export { findWorkPhase, isUrgent } from "./compose/urgent.ts";
 export { rulesOf } from "./contract/log-rules.ts";
-export { KEY_RESERVED, RESERVED_WORDS } from "./contract/refuse.ts";
+export { KEY_RESERVED, notReadyError, RESERVED_WORDS } from "./contract/refuse.ts";
 export { type ExtendedDefinition, hasImmutableStates, type LogServices } from "./contract/extensions.ts";
 export type { RangesState } from "./system/transactions/ranges-state.ts";
 export type { EffectsMachine } from "./system/effects/effects-machine.ts";

@@ -16,6 +16,8 @@ export type ProposeResult = "taken" | "overloaded" | "not leader" | "barrier";
 /** Why a request was refused. A refused request changed nothing. */
 export interface Refusal {
   readonly why: string;
+  /** Set if the leader may take the same request later. */
+  readonly isBusy?: true;
 }
 
 /** Options of a request to the leader of a group. */

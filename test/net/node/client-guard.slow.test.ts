@@ -12,13 +12,13 @@ import { guardClient, OPENINGS_MAX } from "../../../packages/net/src/server/clie
 import type { Socket, SocketEvents } from "../../../packages/net/src/socket.ts";
 import { clock, closing, FakeReplica, listening, QuorateError, rawSocket, until } from "../sockets.ts";
 
-const RIGHTS: Rights = { isAdmin: false, isCurrent: () => true, findRefusal: () => "", countSession: () => true };
+const RIGHTS: Rights = { isAdmin: false, isCurrent: () => true, findRefusal: () => null, countSession: () => true };
 
 test("a client that sends forbidden requests and reads no reply is disconnected", async () => {
   const replica = new FakeReplica();
   const clients = createClientPort({ cluster: "c", node: 1, endpoints: new Map(), clock, replica: () => replica });
   // Long replies fill the buffers of the system sooner.
-  const access: Access = { admit: () => ({ ...RIGHTS, findRefusal: () => "no".repeat(400) }) };
+  const access: Access = { admit: () => ({ ...RIGHTS, findRefusal: () => ({ message: "no".repeat(400) }) }) };
   const listener = await listening({ clients, access, limits: { clientQueueBytesMax: 100_000 } });
   const socket = new WebSocket(`${listener.endpoint}/client`, ["quorate.v1"]);
   await once(socket, "open");
@@ -33,7 +33,7 @@ test("a client that sends forbidden requests and reads no reply is disconnected"
 
 test("a refusal that must be cut in the middle of a character reaches the client", async () => {
   const clients = createClientPort({ cluster: "c", node: 1, endpoints: new Map(), clock, replica: () => null });
-  const access: Access = { admit: () => ({ ...RIGHTS, findRefusal: () => `a${"😀".repeat(5_000)}` }) };
+  const access: Access = { admit: () => ({ ...RIGHTS, findRefusal: () => ({ message: `a${"😀".repeat(5_000)}` }) }) };
   const listener = await listening({ clients, access });
   const socket = new WebSocket(`${listener.endpoint}/client`, ["quorate.v1"]);
   await once(socket, "open");
@@ -52,7 +52,7 @@ test("an error while a message is checked or a reply is encoded ends only that c
   const clients = createClientPort({ cluster: "c", node: 1, endpoints: new Map(), clock, replica: () => null, status });
   const findRefusal: Rights["findRefusal"] = ({ id }) => {
     if (id === 7) throw new RangeError("this check has a bug");
-    return "";
+    return null;
   };
   const listener = await listening({ clients, access: { admit: () => ({ ...RIGHTS, findRefusal }) } });
   const [first, second, third] = await Promise.all([1, 2, 3].map(() => rawSocket(`${listener.endpoint}/client`)));

@@ -17,7 +17,7 @@ function setUp(changes = {}, saysHello = true) {
   const rights = {
     isAdmin: false,
     isCurrent: () => true,
-    findRefusal: ({ kind }) => (kind === "members" ? "forbidden" : ""),
+    findRefusal: ({ kind }) => (kind === "members" ? { message: "forbidden" } : null),
     countSession: (...all) => counted.push(all.join(" ")) > 0,
     ...changes,
   };

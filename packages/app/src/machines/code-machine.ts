@@ -1,4 +1,4 @@
-import { checkNull, isResourceFailure, QuorateError, reasonOf, resourceFailure, tupleCodec } from "@quorate/base";
+import { checkNull, errorWithReason, isResourceFailure, reasonOf, resourceFailure, tupleCodec } from "@quorate/base";
 import {
   type At,
   corruptImage,
@@ -199,7 +199,7 @@ export class CodeMachine implements StateMachine<CodeShape> {
     if (query.kind !== "load") return answer;
     const loaded = this.node!.tryToLoad(query.code).then((failure) => {
       if (failure === "") return answer;
-      throw new QuorateError("BAD_COMMAND", "not-applied", `${DOES_NOT_LOAD}: ${failure}`);
+      throw errorWithReason("code-does-not-load", `${DOES_NOT_LOAD}: ${failure}`);
     });
     return laterOf(loaded) as never;
   }

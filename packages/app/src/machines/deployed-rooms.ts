@@ -1,5 +1,5 @@
 /** What deployed rooms do alike under all versions of the log: they follow the deploy, and answer reads. */
-import { encodeCbor, Knob, QuorateError, REASONS } from "@quorate/base";
+import { encodeCbor, Knob, REASONS } from "@quorate/base";
 import {
   CallRoom,
   type DeployedCode,
@@ -7,6 +7,7 @@ import {
   findRefusal,
   findUnreadiness,
   notReady,
+  notReadyError,
   SEALED_STATES,
   type Soon,
 } from "@quorate/machine";
@@ -88,6 +89,6 @@ function readHere<T>(log: AppLog, work: (app: AppCode) => T): T {
     return codeOf(log).run(work);
   } catch (error) {
     const lack = findUnreadiness(error);
-    throw lack === null ? error : new QuorateError("NOT_ACTIVE", "not-applied", lack);
+    throw lack === null ? error : notReadyError(lack);
   }
 }

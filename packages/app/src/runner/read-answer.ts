@@ -1,5 +1,5 @@
 import { decodeCbor, QuorateError } from "@quorate/base";
-import { refuse } from "@quorate/machine";
+import { notReadyError, refuse } from "@quorate/machine";
 import type { ReadAnswer } from "./messages.ts";
 
 /** Returns the value of a read, or throws as its code would have in this process. */
@@ -8,6 +8,6 @@ export function valueOfRead([ending, value]: ReadAnswer): unknown {
   if (ending === "refusal") refuse(value);
   if (ending === "fault") throw new Error(value);
   throw ending === "not-ready"
-    ? new QuorateError("NOT_ACTIVE", "not-applied", value)
+    ? notReadyError(value)
     : new QuorateError("TOO_LARGE", "not-applied", "The answer is too large. Ask for less at once.");
 }

@@ -1,4 +1,4 @@
-import type { Outcome } from "@quorate/base";
+import { type Outcome, type Reason } from "@quorate/base";
 import type { ReadLevel } from "@quorate/machine";
 
 /** A connection to one replica. It sends and receives messages, which are called frames. */
@@ -206,6 +206,8 @@ export interface ErrorFrame {
   readonly id: number;
   /** A `Code`. A newer replica may send codes that this client does not know. */
   readonly code: string;
+  /** Becomes `QuorateError.reason`. */
+  readonly reason: Reason | null;
   /**
    * Whether the request was applied. The client may send several copies of a request, and this is
    * the outcome of the copy that this frame answers. After `not-applied`, an earlier copy may still

@@ -1,4 +1,4 @@
-import { type Clock, type Code, crc32c, type Detail, type Outcome, QuorateError } from "@quorate/base";
+import { type Clock, type Code, crc32c, type Detail, type Outcome, QuorateError, type Reason } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import {
   type ClientFrame,
@@ -186,11 +186,27 @@ export class EndpointRequests {
     const { timeoutMs = limits.timeoutMs, signal } = options;
     return new Promise((resolve, reject) => {
       const name = endpoint ?? "A node";
-      const fail = (code: Code, outcome: Outcome, words: string, detail: Detail = {}): void => {
+      const fail = (
+        code: Code,
+        outcome: Outcome,
+        words: string,
+        detail: Detail = {},
+        reason: Reason | null = null,
+      ): void => {
         end();
         // If any replica may answer, let another one answer the next request.
         if (endpoint === null && request.link !== null) this.#replicas.avoid(request.link, words);
-        reject(new QuorateError(code, outcome, `${name} ${words}`, endpoint === null ? detail : { endpoint }));
+        reject(
+          new QuorateError(
+            code,
+            outcome,
+            `${name} ${words}`,
+            endpoint === null ? detail : { endpoint },
+            null,
+            undefined,
+            reason,
+          ),
+        );
       };
       const request: EndpointRequest = {
         link: endpoint === null ? null : endpoints.linkToEndpoint(endpoint),
@@ -211,7 +227,7 @@ export class EndpointRequests {
             resolve(answered);
           } else if (received.kind === "error") {
             const code = parseCode(received.code) ?? "NO_REPLICA";
-            fail(code, received.outcome, `refused ${what}: ${received.message}`);
+            fail(code, received.outcome, `refused ${what}: ${received.message}`, {}, received.reason);
           } else request.fail("NO_REPLICA", `it answered with a ${received.kind}`);
         },
         lost: (why) => request.fail("NO_REPLICA", why),

@@ -106,7 +106,10 @@ export class GroupMaps {
         const message = `The keys of machine "${machine}" were not found: ${why}.`;
         const error = waiter.unknown ?? this.#lastError;
         if (code === "ABORTED" || error === null) waiter.reject(new QuorateError(code, "not-applied", message));
-        else waiter.reject(new QuorateError(error.code, "not-applied", `${message} ${error.message}`, error.detail));
+        else
+          waiter.reject(
+            new QuorateError(error.code, "not-applied", `${message} ${error.message}`, error.detail, null, error),
+          );
       });
       if (!this.#isAsking) void this.#askUntilFound();
     });

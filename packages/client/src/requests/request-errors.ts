@@ -1,6 +1,14 @@
 /** The errors with which requests end. */
-import { type Code, type Detail, type Outcome, QuorateError, SETTLE_HINT } from "@quorate/base";
-import { reasonInMessage, refusedError } from "@quorate/machine";
+import {
+  type Code,
+  type Detail,
+  type Outcome,
+  QuorateError,
+  type Reason,
+  reasonOfUnknown,
+  SETTLE_HINT,
+} from "@quorate/base";
+import { machineNameOf, reasonInMessage, refusedError } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
 import { withFullStop } from "../connections/with-full-stop.ts";
@@ -21,12 +29,13 @@ export function requestError(
   why: string,
   explanation: string = "",
   detail: Detail = {},
+  reason: Reason | null = null,
 ): QuorateError {
   const settleHint = outcome === "unknown" ? SETTLE_HINT : "";
   const sentences = [withFullStop(`${request.describe()} ${why}`), explanation, settleHint].filter(
     (sentence) => sentence !== "",
   );
-  return new QuorateError(code, outcome, sentences.join(" "), detail, request.id);
+  return new QuorateError(code, outcome, sentences.join(" "), detail, request.id, undefined, reason);
 }
 
 /**
@@ -41,20 +50,22 @@ export function timeoutError(
 ): QuorateError {
   const refusalCode = request.refusal === null ? null : parseCode(request.refusal.code);
   const cause = outcome === "unknown" ? "DEADLINE" : (refusalCode ?? code ?? "DEADLINE");
-  return requestError(request, cause, outcome, why, words, detail);
+  return requestError(request, cause, outcome, why, words, detail, request.refusal?.reason);
 }
 
 /** Creates the error for a refusal that ends the request. Its code must be known. */
 export function refusalError(request: Request, frame: ErrorFrame): QuorateError {
   const code = frame.code as Code;
+  // The stored result for an unknown machine does not name it.
+  const reason = code === "UNKNOWN_MACHINE" ? reasonOfUnknown(machineNameOf(request.content.machine)) : frame.reason;
   if (!frame.settled) {
     const outcome = code === "MACHINE_FAULT" && request.content.kind === "call" ? "applied" : "not-applied";
-    return requestError(request, code, outcome, `was refused: ${frame.message}`);
+    return requestError(request, code, outcome, `was refused: ${frame.message}`, "", {}, reason);
   }
   // The client itself refuses a copy for another cluster as `not-applied`, but the first cluster may have applied one.
   const outcome = code === "SESSION_ENDED" && request.mayBeApplied ? "unknown" : frame.outcome;
-  if (code !== "REFUSED") return requestError(request, code, outcome, `ended: ${frame.message}`);
-  return refusedError(reasonInMessage(frame.message), request.describe(), outcome, {}, request.id);
+  if (code !== "REFUSED") return requestError(request, code, outcome, `ended: ${frame.message}`, "", {}, reason);
+  return refusedError(reasonInMessage(frame.message), request.describe(), outcome, {}, request.id, reason);
 }
 
 export function overloadError(request: Request, group: number): QuorateError {

@@ -26,16 +26,7 @@
  * - A number is released only once its outcome is known.
  * - A violation fails the request with `ASSERTION`. It never throws into the user's process.
  */
-import {
-  type Clock,
-  type Code,
-  IdMap,
-  type LeaseTime,
-  nameNodes,
-  onAbort,
-  QuorateError,
-  readReason,
-} from "@quorate/base";
+import { type Clock, type Code, IdMap, type LeaseTime, nameNodes, onAbort, QuorateError } from "@quorate/base";
 import { isUrgent, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Link } from "../connections/link.ts";
@@ -510,6 +501,7 @@ export class Requests implements RequestOwner {
       kind: "error",
       id: 0,
       code: hasCluster ? "SESSION_ENDED" : "NOT_FORMED",
+      reason: null,
       outcome: "not-applied",
       settled: hasCluster,
       message: `node ${link.node} ${hasCluster ? "belongs to another cluster than the session" : "does not serve yet"}`,
@@ -623,7 +615,7 @@ export class Requests implements RequestOwner {
     request.isOutcomeUnknown = false;
     if (request.lane === "call") this.#callQueue.returnTickets(request.place!, "repeated");
     wakeAt(0);
-    if (isOverload && readReason("OVERLOADED", frame.message) === "key-reserved") {
+    if (frame.reason === "key-reserved") {
       // Only this call waits.
       links.calls.handleReply(link);
       request.pauseAfterRefusal(clock.nowMs(), { ...limits, ...RESERVED_PAUSES }, seed);

@@ -227,7 +227,7 @@ export class Watch implements ResponseHandler {
     this.aheadSerial = 0;
   }
 
-  #refused(link: Link, { code, message }: ErrorFrame): void {
+  #refused(link: Link, { code, reason, message }: ErrorFrame): void {
     const knownCode = parseCode(code);
     const nowMs = this.#owner.nowMs();
     if (code !== "OVERLOADED") this.#overloadedFromMs = Infinity;
@@ -236,7 +236,7 @@ export class Watch implements ResponseHandler {
     if (knownCode === null || !(FINAL_CODES.has(knownCode) || isOverloadedTooLong))
       return this.#owner.refused(link, message);
     const what = `The watch of "${this.#options.machine}" was refused`;
-    this.end(new QuorateError(knownCode, "not-applied", `${what}: ${message}`));
+    this.end(new QuorateError(knownCode, "not-applied", `${what}: ${message}`, {}, null, undefined, reason));
   }
 
   /**

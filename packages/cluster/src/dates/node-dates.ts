@@ -77,7 +77,10 @@ export class NodeDates implements NodePart {
         return served.submit(request, releasedTo, machine, command, done);
       date.beforeCommand((error) => {
         if (error === null) return submit(request, releasedTo, machine, command, done);
-        done(new QuorateError(error.code, "not-applied", error.message, error.detail, request), undefined as never);
+        done(
+          new QuorateError(error.code, "not-applied", error.message, error.detail, request, error),
+          undefined as never,
+        );
       });
     };
     const dated: ServedReplica = {

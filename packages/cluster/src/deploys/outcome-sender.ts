@@ -103,7 +103,10 @@ function inLane({ session, number }: RequestId): QueuedRequestId {
 }
 
 /** Returns a copy of an error that no client takes for the stored result of its request. */
-export function unsettled({ code, message, detail }: QuorateError, outcome: "unknown" | "not-applied"): QuorateError {
+export function unsettled(
+  { code, message, detail, reason }: QuorateError,
+  outcome: "unknown" | "not-applied",
+): QuorateError {
   const { leader } = detail;
-  return new QuorateError(code, outcome, message, leader === undefined ? {} : { leader });
+  return new QuorateError(code, outcome, message, leader === undefined ? {} : { leader }, null, undefined, reason);
 }

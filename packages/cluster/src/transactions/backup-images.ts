@@ -1,4 +1,4 @@
-import { checkInt, type Codec, QuorateError, REASONS, tupleCodec } from "@quorate/base";
+import { checkInt, type Codec, errorWithReason, QuorateError, REASONS, tupleCodec } from "@quorate/base";
 import type { Replica } from "@quorate/log";
 import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
@@ -31,7 +31,7 @@ export function refusingUnpaused(replica: Replica, snapshot: ServedReplica["snap
       replica.read("stale", 0, RANGES_MACHINE, STATUS_QUERY, (readError, reply) => {
         if (readError !== null || !decodeReport("status", reply.bytes).isEntangled) return done(readError, chunk);
         const message = `group ${replica.group} ${REASONS["needs-pause"].words}, which this program cannot save. Save the cluster with the release that its nodes run`;
-        done(new QuorateError("BAD_OPTION", "not-applied", message), chunk);
+        done(errorWithReason("needs-pause", message), chunk);
       });
     });
   };

@@ -1,4 +1,4 @@
-import { type Code, QuorateError } from "@quorate/base";
+import { type Code, QuorateError, type Reason } from "@quorate/base";
 
 import type { LockRefusal } from "../machine/command.ts";
 import { CLAIMS_MAX, CLAIMS_PER_SESSION_MAX, LOCKS_MAX, WAITERS_MAX } from "../machine/limits.ts";
@@ -44,7 +44,13 @@ export function pendingReleaseError(locks: string, error: unknown): unknown {
 }
 
 /** Creates the error for a lock that is not held. */
-export function lostError(locks: string, token: number, why: string, cause?: unknown): QuorateError {
+export function lostError(
+  locks: string,
+  token: number,
+  why: string,
+  cause?: unknown,
+  reason: Reason | null = null,
+): QuorateError {
   return new QuorateError(
     "LOCK_LOST",
     "not-applied",
@@ -52,6 +58,7 @@ export function lostError(locks: string, token: number, why: string, cause?: unk
     { lock: locks, token },
     null,
     cause,
+    reason,
   );
 }
 

@@ -1,4 +1,12 @@
-import { type AsyncClosable, brandClass, type LeaseTime, QuorateError, REASONS, sharedByCopies } from "@quorate/base";
+import {
+  type AsyncClosable,
+  brandClass,
+  type LeaseTime,
+  QuorateError,
+  type Reason,
+  REASONS,
+  sharedByCopies,
+} from "@quorate/base";
 import { LocalLease, localLeaseMs } from "@quorate/machine";
 
 import { encodeCommand, decodeResult } from "../machine/command.ts";
@@ -98,7 +106,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    */
   #isInDoubt = false;
   /** Why the lock is not held; empty before its end. */
-  #lossReason = "";
+  #whyLost = "";
+  #lossReason: Reason | null = null;
   #cancelTimer: (() => void) | null = null;
   #timerAtMs = Infinity;
   #releasing: Promise<void> | null = null;
@@ -181,7 +190,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    * @throws QuorateError `LOCK_LOST`
    */
   assertHeldUntilRelease(): void {
-    if (this.#isOver() && this.#lossReason !== WAS_RELEASED) throw this.#lostError();
+    if (this.#isOver() && this.#whyLost !== WAS_RELEASED) throw this.#lostError();
   }
 
   /**
@@ -239,7 +248,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     if (lease.ended.aborted) return this.#markLost("its session is over");
     if (interruptedLocks.has(this)) return this.#markLost("its client is closing");
     const holdLeftMs = this.#holdLeftMs();
-    if (holdLeftMs <= 0) return this.#markLost(`${REASONS["lock-held-too-long"].words} (${this.#holdMsMax} ms)`);
+    if (holdLeftMs <= 0)
+      return this.#markLost(`${REASONS["lock-held-too-long"].words} (${this.#holdMsMax} ms)`, "lock-held-too-long");
     const endsInMs = Math.min(lease.endsInMs(), this.#localLease.endsInMs());
     if (!(endsInMs > 0)) return this.#markLost("the log did not confirm it in time");
     const leftMs = this.#leaseLeftMs();
@@ -270,7 +280,13 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   }
 
   #lostError(): Error {
-    return lostError(this.names.join(", "), this.token, this.#lossReason, this.#confirmer.lastError ?? undefined);
+    return lostError(
+      this.names.join(", "),
+      this.token,
+      this.#whyLost,
+      this.#confirmer.lastError ?? undefined,
+      this.#lossReason,
+    );
   }
 
   #leaseLeftMs(): number {
@@ -286,7 +302,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     return this.#lastState === "lost" || this.#lastState === "released";
   }
 
-  #markLost(why: string): void {
+  #markLost(why: string, reason: Reason | null = null): void {
+    this.#lossReason = reason;
     this.#stopConfirming(why);
     this.#lastState = "lost";
     this.#lossController.abort(this.#lostError());
@@ -298,7 +315,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   }
 
   #stopConfirming(why: string): void {
-    this.#lossReason = why;
+    this.#whyLost = why;
     this.#cancelTimer?.();
     this.#confirmer.remove(this);
   }
@@ -323,7 +340,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
       confirmer.dequeuer.noteReply(sentMs);
       const result = decodeResult(reply.bytes);
       if (result.kind !== "released") throw unexpectedAnswerError("release", result.kind);
-      this.#lossReason = result.released ? WAS_RELEASED : "the log had ended the claim before its release";
+      this.#whyLost = result.released ? WAS_RELEASED : "the log had ended the claim before its release";
     } catch (error) {
       // If the session has ended, the log has released the lock.
       if (confirmer.lease.ended.aborted) return;

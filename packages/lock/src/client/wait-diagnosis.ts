@@ -6,7 +6,7 @@
  *    A claim that is granted earlier costs no read, and waiters share their reads.
  * 3. At the deadline, the error waits briefly for that read. If it stays unanswered, the cluster has failed meanwhile.
  */
-import { type Clock, type Detail, QuorateError, type Reason, REASONS } from "@quorate/base";
+import { type Clock, type Detail, errorWithReason, QuorateError, type Reason, REASONS } from "@quorate/base";
 
 import type { Want } from "../machine/claim.ts";
 import { type Blocker, findBlocker } from "./blocker.ts";
@@ -61,9 +61,7 @@ export class WaitDiagnosis {
     const lock = this.#claim.wants.map((want) => want.lock).join(", ");
     const { reason, text, detail } = explain(finding, this.#estimateLogTimeMs());
     const message = `Acquiring ${lock}: not granted ${limit}, because ${REASONS[reason].words}. ${text}`;
-    const error = new QuorateError("DEADLINE", "not-applied", message, { lock, ...detail }, null, cause);
-    // The name of a lock or an owner may contain the words of another reason.
-    return Object.assign(error, { reason });
+    return errorWithReason(reason, message, { lock, ...detail }, cause);
   }
 
   /** A read reports the time of the last entry, which is old if the log is idle. */

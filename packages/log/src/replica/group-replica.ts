@@ -312,7 +312,7 @@ export class GroupReplica implements Replica {
     inbox.add(() => {
       const refusal = callEngine();
       if (refusal === null) callbacks.add(done, null, undefined);
-      else callbacks.refuse(done, requestRefused(group, view.leader, batcher.openBallot !== 0, refusal.why));
+      else callbacks.refuse(done, requestRefused(group, view.leader, batcher.openBallot !== 0, refusal));
     });
   }
 

@@ -1,4 +1,4 @@
-import { describeThrown, QuorateError, reasonOf } from "@quorate/base";
+import { describeThrown, errorWithReason, QuorateError, reasonOf, reasonOfUnknown } from "@quorate/base";
 
 /** Returns the error for a query to a machine that the log does not have, or does not have yet. */
 export function noMachine(machine: string, known: readonly string[]): QuorateError {
@@ -7,7 +7,15 @@ export function noMachine(machine: string, known: readonly string[]): QuorateErr
     return new QuorateError("NOT_FORMED", "not-applied", words, { machine });
   }
   const words = `No machine "${machine}" is part of this log, which has only ${known.join(", ")}.`;
-  return new QuorateError("UNKNOWN_MACHINE", "not-applied", words, { machine });
+  return new QuorateError(
+    "UNKNOWN_MACHINE",
+    "not-applied",
+    words,
+    { machine },
+    null,
+    undefined,
+    reasonOfUnknown(machine),
+  );
 }
 
 /**
@@ -18,13 +26,18 @@ export function decodeRequest<T>(machine: string, decode: () => T): T {
   try {
     return decode();
   } catch (cause) {
-    throw refusedRequest(machine, `it does not understand the request: ${reasonOf(cause)}`, cause);
+    throw notUnderstood(machine, `it does not understand the request: ${reasonOf(cause)}`, cause);
   }
 }
 
 /** Returns the error for a request that `machine` cannot answer. */
 export function refusedRequest(machine: string, what: string, cause?: unknown): QuorateError {
   return new QuorateError("BAD_COMMAND", "not-applied", `Machine "${machine}": ${what}.`, { machine }, null, cause);
+}
+
+/** Like `refusedRequest`, for a request that the machine cannot decode, or does not know in the version in force. */
+export function notUnderstood(machine: string, what: string, cause?: unknown): QuorateError {
+  return errorWithReason("not-understood", `Machine "${machine}": ${what}.`, { machine }, cause);
 }
 
 /** Returns the error for a query or watch of a key that another group owns. */

@@ -1,11 +1,19 @@
-import { type Detail, type Outcome, QuorateError, REASONS, type RequestId } from "@quorate/base";
+import {
+  type Detail,
+  errorWithReason,
+  type Outcome,
+  QuorateError,
+  readStoredReason,
+  type Reason,
+  REASONS,
+  REFUSAL_MARK,
+  type RequestId,
+} from "@quorate/base";
 
 /** A machine's file may import another copy of this package, so a class cannot identify refusals. */
 const REASON = Symbol.for("quorate.refusal");
 const LACK = Symbol.for("quorate.not-ready");
 const REASON_LENGTH_MAX = 1_000;
-/** In the message of a `REFUSED` error, the reason follows these words. Error frames carry no `detail`. */
-const REFUSAL_MARK = "the machine refused it: ";
 
 /**
  * Ends a method or `apply` without changing the state. A call then fails with `REFUSED`, and a transaction aborts.
@@ -43,6 +51,12 @@ export function findUnreadiness(thrown: unknown): string | null {
   return findMarked(thrown, LACK);
 }
 
+/** Returns the error of a read that has ended with `notReady(lack)`. Deployed bundles report a lack only in words. */
+export function notReadyError(lack: string, detail: Detail = {}): QuorateError {
+  const reason = readStoredReason("NOT_ACTIVE", lack);
+  return new QuorateError("NOT_ACTIVE", "not-applied", lack, detail, null, undefined, reason);
+}
+
 /** What a command throws if the leader has made it for another state. The log stores no result for it (deploy rule 14). */
 export const STALE: Error = /* @__PURE__ */ new Error("the room has changed while its method ran");
 
@@ -53,7 +67,7 @@ export const KEY_RESERVED: QuorateError = /* @__PURE__ */ createKeyReserved();
 
 /** A function, so that bundlers can drop the error from clients. */
 function createKeyReserved(): QuorateError {
-  return new QuorateError("OVERLOADED", "not-applied", `Cannot read yet: ${RESERVED_WORDS}.`);
+  return errorWithReason("key-reserved", `Cannot read yet: ${RESERVED_WORDS}.`);
 }
 
 function findMarked(thrown: unknown, mark: symbol): string | null {
@@ -67,19 +81,21 @@ function findMarked(thrown: unknown, mark: symbol): string | null {
 }
 
 /**
- * Returns the error that a user gets for a refusal. Its message begins with the reason.
+ * Returns the error that a user gets for a refusal. Its message begins with the text of the refusal.
  *
  * @param subject - what was refused, as the start of a sentence.
  */
 export function refusedError(
-  reason: string,
+  refusal: string,
   subject: string,
   outcome: Outcome,
   detail: Detail,
   request: RequestId | null = null,
+  reason: Reason | null = null,
 ): QuorateError {
-  const start = reason === "" ? "" : /[.!?]$/u.test(reason) ? `${reason} ` : `${reason}. `;
-  return new QuorateError("REFUSED", outcome, `${start}${subject} was refused.`, { ...detail, reason }, request);
+  const start = refusal === "" ? "" : /[.!?]$/u.test(refusal) ? `${refusal} ` : `${refusal}. `;
+  const message = `${start}${subject} was refused.`;
+  return new QuorateError("REFUSED", outcome, message, { ...detail, reason: refusal }, request, undefined, reason);
 }
 
 /** Returns the words with which a node reports a refusal. They must end the message. */

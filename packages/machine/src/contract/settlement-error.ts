@@ -4,6 +4,7 @@ import {
   describeSettlement,
   type Outcome,
   QuorateError,
+  readStoredReason,
   type RequestId,
 } from "@quorate/base";
 import type { Settlement } from "./composite.ts";
@@ -41,6 +42,8 @@ function createError(request: RequestId, settlement: Settlement, explain: typeof
     describeSettlement(request, words),
     { session: request.session, number: request.number, revision },
     request,
+    undefined,
+    readStoredReason(error, what),
   );
 }
 

@@ -1,5 +1,5 @@
 /** Applies one command that its session has admitted, and returns its settlement. */
-import type { RequestId } from "@quorate/base";
+import { NOT_UNDERSTOOD, type RequestId } from "@quorate/base";
 import type { Settlement } from "../contract/composite.ts";
 import { hasImmutableStates } from "../contract/extensions.ts";
 import type { MachineCall } from "../contract/machine-calls.ts";
@@ -24,8 +24,7 @@ export function applyCommand(
   const decoded = beginCommand(step, active, request, command);
   if (decoded === null)
     return step.settleSkipped({ ...step.calls.current, key: keyOfEncoded(active, command) }, request);
-  if ("reason" in decoded)
-    return { ...step.refused("BAD_COMMAND", "the machine does not understand the command"), ...decoded };
+  if ("reason" in decoded) return { ...step.refused("BAD_COMMAND", NOT_UNDERSTOOD), ...decoded };
   if (request.session === 0 && definition.needsNoSession?.(decoded.command) === false)
     return step.refused("BAD_COMMAND");
   if (active.isSystem) {

@@ -7,6 +7,8 @@ import {
   expectList,
   expectTuple,
   plainBytes,
+  type Reason,
+  REASONS,
 } from "@quorate/base";
 import {
   type ClientFrame,
@@ -33,6 +35,7 @@ import {
   readText,
   readWord,
 } from "./check.ts";
+import { readReasonInWords } from "./reason-in-words.ts";
 import { decodeStatus, encodeStatus } from "./status.ts";
 import { ClientTag, MEMBER_ACTIONS, OUTCOMES, READ_LEVELS, ServerTag } from "./tags.ts";
 
@@ -330,7 +333,8 @@ function encodeServerItem(frame: ServerFrame): Item {
 export function encodeServerFrames(frames: readonly ServerFrame[]): Uint8Array {
   const items: Item[] = [];
   for (const frame of frames) {
-    // An item of its own, which a client may skip.
+    // A tag never changes its fields, so these are items of their own. A client skips those that it does not know.
+    if (frame.kind === "error") items.push([ServerTag.reason, NO_REQUEST_ID, frame.reason ?? ""]);
     if (frame.kind === "leaders" && frame.sites !== undefined)
       items.push([ServerTag.sites, NO_REQUEST_ID, frame.sites.nodes, frame.sites.upToDate]);
     items.push(encodeServerItem(frame));
@@ -360,10 +364,24 @@ function decodeServerItems(items: readonly Item[], decode: (item: Item) => Serve
     const frame = decode(item);
     if (frame?.kind === "leaders" && previous?.[0] === ServerTag.sites)
       frames.push({ ...frame, sites: decodeSites(previous) });
+    else if (frame?.kind === "error")
+      frames.push({
+        ...frame,
+        reason:
+          previous?.[0] === ServerTag.reason ? decodeReason(previous) : readReasonInWords(frame.code, frame.message),
+      });
     else if (frame !== null) frames.push(frame);
     previous = item;
   }
   return frames;
+}
+
+/** A later release may send reasons that this one does not know. */
+function decodeReason(item: Item): Reason | null {
+  checkItemSize(item, 3);
+  expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
+  const reason = readText(item[2], 64);
+  return Object.hasOwn(REASONS, reason) ? (reason as Reason) : null;
 }
 
 function decodeSites(item: Item): SitesReport {
@@ -401,6 +419,7 @@ function decodeServerItem(item: Item): ServerFrame | null {
         kind: "error",
         id: readId(item),
         code: readText(item[2], 64),
+        reason: null,
         outcome: readWord(item[3], OUTCOMES),
         settled: checkBoolean(item[4]),
         message: readText(item[5], FRAME_LIMITS.messageLengthMax),

@@ -78,6 +78,8 @@ export const ServerTag = {
   timeline: 10,
   cluster: 11,
   sites: 12,
+  /** Precedes each error. */
+  reason: 13,
 } as const;
 
 /**

@@ -28,8 +28,8 @@ export interface Rights {
   readonly isAdmin: boolean;
   /** Returns false once the rights were revoked or changed. The client must then connect again. */
   isCurrent(): boolean;
-  /** Returns why the client must not send this frame; empty if it may. */
-  findRefusal(frame: ClientFrame): string;
+  /** Returns why the client must not send this frame; null if it may. */
+  findRefusal(frame: ClientFrame): { readonly message: string; readonly reason?: "needs-admin" } | null;
   /** Returns an admitted frame, or one that asks only for the part that the client may see. */
   narrow?(frame: ClientFrame): ClientFrame;
   /**

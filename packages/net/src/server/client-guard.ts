@@ -229,9 +229,9 @@ class ClientGuard {
     // A cancelled request gets no reply, so no call may wait for one.
     if (frame.kind === "cancel" && this.#openingRequests.delete(frame.id)) this.#resumeCallsSoon();
     const refusal = this.#rights!.findRefusal(frame);
-    if (refusal !== "") {
+    if (refusal !== null) {
       this.#options.counters.add("refused-requests");
-      this.#refuse({ id: frame.id, code: "DENIED", message: refusal });
+      this.#refuse({ id: frame.id, code: "DENIED", ...refusal });
       return false;
     }
     if (frame.kind !== "call") return true;
@@ -365,7 +365,14 @@ class ClientGuard {
       counters.add("shed-slow-clients");
       return this.#close(CloseCode.slow, `${queuedBytes} bytes wait to be taken: this client is too slow`);
     }
-    const frame: ServerFrame = { kind: "error", outcome: "not-applied", settled: false, leader: 0, ...error };
+    const frame: ServerFrame = {
+      kind: "error",
+      reason: null,
+      outcome: "not-applied",
+      settled: false,
+      leader: 0,
+      ...error,
+    };
     this.#connection.send(encodeServerFrames([frame]));
   }
 }

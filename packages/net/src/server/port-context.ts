@@ -75,6 +75,7 @@ export function errorFrame(id: number, error: QuorateError, leader: number): Ser
     kind: "error",
     id,
     code: error.code,
+    reason: error.reason,
     outcome: error.outcome,
     settled: isSettled(error),
     message: error.message,

@@ -39,7 +39,14 @@ export class RefusalFences {
       return null;
     }
     const { code, message } = fence.cause;
-    return new QuorateError(code, "not-applied", `an earlier call must be sent again first: ${message}`);
+    return new QuorateError(
+      code,
+      "not-applied",
+      `an earlier call must be sent again first: ${message}`,
+      {},
+      null,
+      fence.cause,
+    );
   }
 
   /** Must be called for each refusal that the client is sent, including those of `check`. */

@@ -1,4 +1,4 @@
-import { type Code, Knob, QuorateError } from "@quorate/base";
+import { type Code, Knob, QuorateError, type Reason } from "@quorate/base";
 import type { EventFrame, Link, ResponseHandler, ServerFrame } from "@quorate/client";
 import type { ServedWatcher } from "./port-context.ts";
 import type { BufferingWatch, RelayedEvents } from "./relayed-events.ts";
@@ -77,7 +77,7 @@ export class RelayedWatch implements ResponseHandler, ServedWatcher, BufferingWa
     if (frame.kind === "event") {
       this.#events.push(frame);
       this.#relayedEvents.add(this, frame.bytes.length + EVENT_OVERHEAD_BYTES);
-    } else if (frame.kind === "error") this.#fail(frame.code as Code, frame.message);
+    } else if (frame.kind === "error") this.#fail(frame.code as Code, frame.message, frame.reason);
     else this.#fail("CLOSED", frame.kind === "watch-ended" ? frame.why : `answered with a ${frame.kind}`);
     this.#wake();
   }
@@ -88,8 +88,8 @@ export class RelayedWatch implements ResponseHandler, ServedWatcher, BufferingWa
   }
 
   /** Events that were not pulled are dropped: the client asks for them when it starts again. */
-  #fail(code: Code, why: string): void {
-    this.#endError = new QuorateError(code, "not-applied", why);
+  #fail(code: Code, why: string, reason: Reason | null = null): void {
+    this.#endError = new QuorateError(code, "not-applied", why, {}, null, undefined, reason);
     this.#dropEvents();
     this.#onEnd(this);
   }

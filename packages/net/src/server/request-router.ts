@@ -1,4 +1,4 @@
-import { type Code, Knob, type Outcome, QuorateError } from "@quorate/base";
+import { type Code, Knob, type Outcome, QuorateError, type Reason } from "@quorate/base";
 import type { ResponseHandler, ServerFrame } from "@quorate/client";
 import type { Done, Relay } from "@quorate/log";
 import type { Counters } from "../counters.ts";
@@ -105,18 +105,26 @@ class NodeRequest implements ResponseHandler {
   received(frame: ServerFrame): void {
     if (frame.kind === "reply") return this.#done(null, frame.bytes);
     if (frame.kind !== "error") return this.lost(`it answered with a ${frame.kind}`);
-    this.#fail(frame.code as Code, frame.outcome, frame.message);
+    this.#fail(frame.code as Code, frame.outcome, frame.message, frame.reason);
   }
 
   lost(why: string): void {
     this.#fail("NO_REPLICA", "unknown", why);
   }
 
-  #fail(code: Code, outcome: Outcome, why: string): void {
-    this.#done(nodeRequestError(code, outcome, this.#node, this.#topic, why), undefined as never);
+  #fail(code: Code, outcome: Outcome, why: string, reason: Reason | null = null): void {
+    this.#done(nodeRequestError(code, outcome, this.#node, this.#topic, why, reason), undefined as never);
   }
 }
 
-function nodeRequestError(code: Code, outcome: Outcome, node: number, topic: string, why: string): QuorateError {
-  return new QuorateError(code, outcome, `node ${node} did not answer a request about "${topic}": ${why}`, { node });
+function nodeRequestError(
+  code: Code,
+  outcome: Outcome,
+  node: number,
+  topic: string,
+  why: string,
+  reason: Reason | null = null,
+): QuorateError {
+  const message = `node ${node} did not answer a request about "${topic}": ${why}`;
+  return new QuorateError(code, outcome, message, { node }, null, undefined, reason);
 }

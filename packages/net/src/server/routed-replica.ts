@@ -262,8 +262,11 @@ class ForwardedRequest implements ResponseHandler, PendingForward {
  *
  * @param request - the id of a call; null for a read.
  */
-function decodeError({ code, outcome, settled, message, leader }: ErrorFrame, request: RequestId | null): QuorateError {
+function decodeError(
+  { code, reason, outcome, settled, message, leader }: ErrorFrame,
+  request: RequestId | null,
+): QuorateError {
   // A newer release may send a code that this program does not know. Pass it on unchanged.
   const detail = settled ? { leader, revision: 0 } : { leader };
-  return new QuorateError(code as Code, outcome, message, detail, settled ? request : null);
+  return new QuorateError(code as Code, outcome, message, detail, settled ? request : null, undefined, reason);
 }

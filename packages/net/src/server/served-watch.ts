@@ -118,8 +118,8 @@ export class ServedWatch {
     const { id, write, ended } = this.#options;
     this.close();
     if (error instanceof QuorateError && error.code !== "CLOSED") {
-      const { code, outcome, message } = error;
-      write({ kind: "error", id, code, outcome, settled: false, message, leader: 0 }, 0);
+      const { code, reason, outcome, message } = error;
+      write({ kind: "error", id, code, reason, outcome, settled: false, message, leader: 0 }, 0);
     } else {
       write({ kind: "watch-ended", id, why: error instanceof Error ? error.message : String(error) }, 0);
     }

@@ -41,7 +41,10 @@ export class Handover {
     if (core.nowMs - peer.answeredMs > core.currentElectionTimeoutMs)
       return { why: `node ${node} has not answered for an election timeout` };
     if (lacksTooManyEntries(core, peer))
-      return { why: `node ${node} lacks too many entries to take over soon. Choose another voter, or wait` };
+      return {
+        why: `node ${node} lacks too many entries to take over soon. Choose another voter, or wait`,
+        isBusy: true,
+      };
     this.successor = node;
     this.transferUntilMs = core.nowMs + core.currentElectionTimeoutMs;
     return null;

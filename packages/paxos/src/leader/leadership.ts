@@ -355,7 +355,7 @@ export class Leadership {
   }
 
   transferTo(node: number, options: OrderOptions): Refusal | null {
-    if (!this.isOpen) return { why: "this node does not lead, or is not open yet" };
+    if (!this.isOpen) return { why: "this node does not lead, or is not open yet", isBusy: true };
     const refusal = this.handover.startTransfer(node, options);
     if (refusal !== null) return refusal;
     this.heartbeatRounds.giveUpLease();

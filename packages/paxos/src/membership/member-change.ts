@@ -79,7 +79,7 @@ export class MemberChange {
     const step = nextStep(this.core.learner.membership.members, target, () => false);
     const invalidReason = checkMembers(target) ?? (step.kind === "propose" ? checkMembers(step.members) : null);
     if (invalidReason !== null) return { why: invalidReason };
-    if (!open) return { why: "this node does not lead, or is not open yet" };
+    if (!open) return { why: "this node does not lead, or is not open yet", isBusy: true };
     const outdated = refuseOutdated(this.core, options);
     if (outdated !== null) return outdated;
     if (target.timeline !== this.core.learner.membership.members.timeline)
@@ -110,12 +110,13 @@ export class MemberChange {
     const { nonVoters } = this.core.learner.membership.members;
     const awaited = nonVoters.filter((member) => voters.some((voter) => sameIdentity(voter, member)));
     const why = "a membership change is already in progress";
-    if (isStepProposed || awaited.length === 0) return { why };
+    if (isStepProposed || awaited.length === 0) return { why, isBusy: true };
     const remaining = [...target.voters, ...target.nonVoters];
     if (awaited.some((member) => !remaining.some((other) => sameIdentity(other, member)))) return null;
     const nodes = awaited.map(({ node }) => node).join(" and ");
     return {
       why: `${why}. It waits until node ${nodes} has caught up. Try again later, or remove node ${nodes} first`,
+      isBusy: true,
     };
   }
 

@@ -37,8 +37,7 @@ export function inUsersWords(error: unknown, key: string | null): unknown {
   const rest = replaceInternalNames(error.message.slice(own.length), key);
   const message = reason === "no-application" ? NO_APPLICATION : own + rest;
   if (message === error.message) return error;
-  // The constructor reads the reason from the words.
-  return Object.assign(new QuorateError(code, outcome, message, detail, request, cause), { reason });
+  return new QuorateError(code, outcome, message, detail, request, cause, reason);
 }
 
 function replaceInternalNames(message: string, key: string | null): string {

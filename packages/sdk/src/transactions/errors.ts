@@ -1,5 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
-import { type Code, QuorateError } from "@quorate/base";
+import { type Code, QuorateError, readStoredReason } from "@quorate/base";
 import { KEYSPACE_MACHINE, parseRoutingKey } from "@quorate/kv";
 import { type Abort, type MachineSpan, refusedError } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey } from "@quorate/ranges";
@@ -36,12 +36,22 @@ export function abortError(abort: TryAbort): QuorateError {
   } = abort;
   const room = failed?.machine === APP_MACHINE ? ` (${describeSpan(failed)})` : "";
   if (cause === "refused")
-    return refusedError(reason, `Part ${part} of the transaction${room}`, "not-applied", { part });
+    return refusedError(
+      reason,
+      `Part ${part} of the transaction${room}`,
+      "not-applied",
+      { part },
+      null,
+      readStoredReason("REFUSED", reason),
+    );
   return new QuorateError(
     cause === "unmet" ? "REFUSED" : (cause as Code),
     "not-applied",
     `The transaction has aborted at part ${part}${room}, and nothing was applied: ${describe(abort)}`,
     { part, reason },
+    null,
+    undefined,
+    readStoredReason(cause, reason),
   );
 }
 

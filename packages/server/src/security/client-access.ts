@@ -75,12 +75,14 @@ export class ClientAccess implements Access {
       isCurrent: () => this.#tokens.get(hash) === token,
       findRefusal: (frame) => {
         if (token.deploy !== true && isDeployFrame(frame))
-          return `token "${token.name}" does not allow a deploy (--deploy)`;
-        if (token.admin) return "";
-        const missingPermission = framePermissions(frame).find((permission) => !allows(token, permission));
-        return missingPermission === undefined
-          ? ""
-          : `token "${token.name}" does not allow ${describe(missingPermission)}`;
+          return { message: `token "${token.name}" does not allow a deploy (--deploy)` };
+        if (token.admin) return null;
+        const missing = framePermissions(frame).find((permission) => !allows(token, permission));
+        if (missing === undefined) return null;
+        const message = `token "${token.name}" does not allow ${describe(missing)}`;
+        return missing.role === "admin" || missing.role === "plan-deploy"
+          ? { message, reason: "needs-admin" }
+          : { message };
       },
       narrow: (frame) => (token.admin ? frame : narrowListing(frame, token)),
       countSession: (group, number, ttlMs) => token.admin || quota.countSession(group, number, ttlMs, this.#nowMs()),

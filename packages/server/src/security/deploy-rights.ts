@@ -7,7 +7,7 @@ import type { Access, Rights } from "@quorate/net";
 export const ALL_RIGHTS: Rights = {
   isAdmin: true,
   isCurrent: () => true,
-  findRefusal: () => "",
+  findRefusal: () => null,
   countSession: () => true,
 };
 
@@ -24,7 +24,7 @@ export function isDeployFrame(frame: ClientFrame): boolean {
 }
 
 export function withoutDeploys(rights: Rights, why: string): Rights {
-  return { ...rights, findRefusal: (frame) => (isDeployFrame(frame) ? why : rights.findRefusal(frame)) };
+  return { ...rights, findRefusal: (frame) => (isDeployFrame(frame) ? { message: why } : rights.findRefusal(frame)) };
 }
 
 /** Returns what web pages may do: what `access` allows, or everything without it, but never a deploy. */

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { QuorateError, readStoredReason } from "@quorate/base";
 import { type Span, tenantPrefix } from "@quorate/ranges";
 import { KvEntry } from "../../client/entry.ts";
 import { toKvError } from "../../client/errors.ts";
@@ -137,5 +137,7 @@ export function unsupported(what: string, instead: string): QuorateError {
 /** Returns the error for the reason with which a keyspace has refused a part of a transaction. */
 export function refusalError(reason: string): QuorateError {
   const refusal = parseReason(reason);
-  return refusal === null ? new QuorateError("REFUSED", "not-applied", reason) : toKvError(refusal);
+  return refusal === null
+    ? new QuorateError("REFUSED", "not-applied", reason, {}, null, undefined, readStoredReason("REFUSED", reason))
+    : toKvError(refusal);
 }

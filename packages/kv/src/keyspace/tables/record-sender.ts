@@ -93,7 +93,8 @@ export class RecordSender {
     } catch (error) {
       if (isInactiveCommand(error)) return false;
       if (!(error instanceof QuorateError)) throw error;
-      if (error.code !== "REFUSED") throw new QuorateError(error.code, "not-applied", error.message, error.detail);
+      if (error.code !== "REFUSED")
+        throw new QuorateError(error.code, "not-applied", error.message, error.detail, null, error);
     }
     return true;
   }

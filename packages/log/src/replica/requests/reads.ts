@@ -4,6 +4,7 @@ import {
   findUnreadiness,
   KEY_RESERVED,
   Later,
+  notReadyError,
   Reader,
   type ReadLevel,
   type Reply,
@@ -394,7 +395,7 @@ function callerOf(query: Uint8Array): string {
 export function queryError(machine: string, thrown: unknown): QuorateError {
   if (thrown instanceof QuorateError) return thrown;
   const lack = findUnreadiness(thrown);
-  if (lack !== null) return new QuorateError("NOT_ACTIVE", "not-applied", lack, { machine });
+  if (lack !== null) return notReadyError(lack, { machine });
   const words = `state machine "${machine}" threw an error for this query: ${reasonOf(thrown)}`;
   return new QuorateError("BAD_COMMAND", "not-applied", words, { machine }, null, thrown);
 }

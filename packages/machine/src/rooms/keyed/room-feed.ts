@@ -13,7 +13,7 @@ import {
 import { overlaps, positionOf, POSITIONS, type Span, spanOfPositions } from "@quorate/ranges";
 import { allKnown, Later, type Soon, type Take } from "../../contract/later.ts";
 import { rulesOf } from "../../contract/log-rules.ts";
-import { refusedRequest } from "../../contract/refusals.ts";
+import { notUnderstood } from "../../contract/refusals.ts";
 import type { MachineContext, Watcher } from "../../contract/state-machine.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
@@ -115,7 +115,7 @@ export class RoomFeed<State> {
   watch(request: FeedRequest, wake: () => void): Watcher<FeedEvent> {
     const { name, context } = this.#source;
     if (!rulesOf(context.logVersion).roomsHaveRevisions)
-      throw refusedRequest(name, "not all nodes run a release of Quorate that can watch many rooms");
+      throw notUnderstood(name, "not all nodes run a release of Quorate that can watch many rooms");
     const watcher = new FeedWatcher(this.#source, request, wake);
     const knownFrom = Math.max(this.#knownFrom, context.restoredRevision ?? 0);
     watcher.resume(knownFrom, this.#departures);

@@ -182,7 +182,7 @@ function migrate(tenant: Place, recordKey: string, stored: Row, passed: string):
 }
 
 function badRecord(tenant: Place, recordKey: string, why: string): Error {
-  return tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED");
+  return tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED", "bad-record");
 }
 
 /** A schema has no list of its defaults, so this looks at what it adds. */

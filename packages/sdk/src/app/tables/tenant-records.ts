@@ -135,14 +135,15 @@ export class TenantRecords {
   insert({ recordKey, bytes }: Checked): void {
     this.#write(recordKey, (before) => {
       if (before === null) return bytes;
-      throw tableError(this.tenant, recordKey, REASONS["record-exists"].words, "REFUSED");
+      throw tableError(this.tenant, recordKey, REASONS["record-exists"].words, "REFUSED", "record-exists");
     });
   }
 
   update(recordKey: string, changes: Uint8Array): void {
     const { tenant } = this;
     this.#write(recordKey, (before) => {
-      if (before === null) throw tableError(tenant, recordKey, REASONS["record-missing"].words, "REFUSED");
+      if (before === null)
+        throw tableError(tenant, recordKey, REASONS["record-missing"].words, "REFUSED", "record-missing");
       return applyChanges(tenant, recordKey, readRecord(tenant, recordKey, before).shown, changes);
     });
   }
@@ -296,7 +297,8 @@ export class TenantRecords {
       owners.set(prefix, recordKey);
       const { entries } = await this.reader.range({ prefix }, { limit: leaving.size + 2 });
       other ??= entries.find(({ key }) => key !== to && !leaving.has(key))?.text;
-      if (other !== undefined) throw tableError(this.tenant, recordKey, describeDuplicate(index, other), "REFUSED");
+      if (other !== undefined)
+        throw tableError(this.tenant, recordKey, describeDuplicate(index, other), "REFUSED", "not-unique");
     };
     await Promise.all(moves.map(check));
   }

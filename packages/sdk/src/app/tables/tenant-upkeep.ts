@@ -211,7 +211,7 @@ function storeDefaults(records: TenantRecords, index: StoredIndex, { key, value 
     return withPlace(tenant, key, () => entryKeyOf(index, key, isRewritten ? shown : stored));
   } catch (error) {
     const { code, outcome, message, detail } = error as QuorateError;
-    throw new QuorateError(code, outcome, `${message} Correct the record, or drop the index.`, detail);
+    throw new QuorateError(code, outcome, `${message} Correct the record, or drop the index.`, detail, null, error);
   }
 }
 
@@ -222,7 +222,13 @@ async function checkUniqueness(tenant: Tenant, wanted: IndexShape): Promise<void
   const index = found === null ? undefined : findIndex(found, wanted);
   if (index?.state !== "filled") return;
   for await (const [one, other] of findDuplicates(tenant, index))
-    throw tableError(tenant, one, `${describeDuplicate(index, other)}. Change or delete one of them`, "REFUSED");
+    throw tableError(
+      tenant,
+      one,
+      `${describeDuplicate(index, other)}. Change or delete one of them`,
+      "REFUSED",
+      "not-unique",
+    );
   await runSteps(tenant, async (records, store) => {
     const layout = await records.layout();
     const present = layout?.indexes.find(({ id }) => id === index.id);

@@ -1,6 +1,6 @@
 /** One tenant as a definition sees it, and the errors about it. */
 import type { TableDefinition } from "@quorate/app";
-import { type Code, isFirstWarning, Knob, QuorateError, REASONS, warn } from "@quorate/base";
+import { type Code, isFirstWarning, Knob, QuorateError, type Reason, REASONS, warn } from "@quorate/base";
 import {
   BadField,
   decodeLayout,
@@ -100,7 +100,7 @@ export async function readLayout(tenant: Place, reader: Reader): Promise<Layout 
   const layout = entry === undefined ? null : decodeLayout(entry.value);
   if (entry === undefined || layout !== null) return layout;
   const what = `${REASONS["bad-record"].words}: its list of indexes was overwritten. Run: quorate table repair`;
-  throw tableError(tenant, "", what, "REFUSED");
+  throw tableError(tenant, "", what, "REFUSED", "bad-record");
 }
 
 /** Returns true if no key with the prefix is left. */
@@ -116,9 +116,11 @@ export function tableError(
   recordKey: string,
   what: string,
   code: Code = "BAD_OPTION",
+  reason: Reason | null = null,
 ): QuorateError {
   const detail = { table: table.name, tenant, ...(recordKey === "" ? {} : { key: keyOfRecord(recordKey) }) };
-  return new QuorateError(code, "not-applied", `${namePlace(table.name, tenant, recordKey)}: ${what}.`, detail);
+  const message = `${namePlace(table.name, tenant, recordKey)}: ${what}.`;
+  return new QuorateError(code, "not-applied", message, detail, null, undefined, reason);
 }
 
 /** The code of a warning ends with its topic. */

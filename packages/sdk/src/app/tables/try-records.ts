@@ -25,7 +25,7 @@ export function isMisfit(error: unknown): error is QuorateError {
 /** Appends a sentence to the error about a record. Returns other errors as they are. */
 export function withAdvice(error: unknown, advice: string): unknown {
   return isMisfit(error)
-    ? new QuorateError(error.code, error.outcome, `${error.message} ${advice}`, error.detail)
+    ? new QuorateError(error.code, error.outcome, `${error.message} ${advice}`, error.detail, null, error)
     : error;
 }
 
@@ -62,7 +62,7 @@ async function requireNoDuplicate(tenant: Place, suspects: ReadonlySet<number>):
       if (!suspects.has(checksumOf(part))) continue;
       const other = owners.get(part);
       if (other !== undefined && (await allHave(tenant, [other, key], part)))
-        throw tableError(tenant, key, describeDuplicate(index, other), "REFUSED");
+        throw tableError(tenant, key, describeDuplicate(index, other), "REFUSED", "not-unique");
       owners.set(part, key);
     }
   }
@@ -94,7 +94,7 @@ function convert(tenant: Place, recordKey: string, bytes: Uint8Array): Row {
   const converted = encodeChecked(tenant, recordKey, shown);
   if (converted.length > KV_LIMITS.valueBytesMax) {
     const why = `it would have ${converted.length} bytes, and ${KV_LIMITS.valueBytesMax} are allowed`;
-    throw tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED");
+    throw tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED", "bad-record");
   }
   // This is only a warning, because a schema that converts values may refuse its own output.
   if (!isMigrated && tryToCheck(tenant, shown) === null) warnOnce(tenant, recordKey, "MIGRATION", SCHEMA_ADVICE);
