@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { CLIENT_LIMITS } from "@quorate/client";
-import { RESERVED_WORDS, sessionResults } from "@quorate/machine";
+import { sessionResults } from "@quorate/machine";
 import { clientWithSession, NO_BYTES, scriptedClient, settledAsApplied, track } from "./scripted-nodes.ts";
 
 const { retryMsMin, retryMsMax, queuedBytesMax } = CLIENT_LIMITS;
@@ -128,7 +128,7 @@ test("a call that the log refuses as overloaded gets a new number, and forgets t
 
 test("a call whose key is reserved waits alone, and is then sent under a new number", async () => {
   const { clock, node, call } = await clientWithSession();
-  const reserve = () => node.refuse(node.last("call"), "OVERLOADED", { ...BY_LOG, message: RESERVED_WORDS });
+  const reserve = () => node.refuse(node.last("call"), "OVERLOADED", { ...BY_LOG, reason: "key-reserved" });
   const controller = new AbortController();
   const result = call({ signal: controller.signal });
   reserve();
@@ -356,7 +356,7 @@ test("a call that ends while it waits for its key takes no other call's place in
   const { clock, node, call } = await clientWithSession();
   const controller = new AbortController();
   call({ signal: controller.signal });
-  node.refuse(node.last("call"), "OVERLOADED", { ...BY_LOG, message: RESERVED_WORDS });
+  node.refuse(node.last("call"), "OVERLOADED", { ...BY_LOG, reason: "key-reserved" });
   node.queuedBytes = queuedBytesMax;
   call();
   controller.abort();

@@ -24,14 +24,18 @@ test("a machine's refusals and errors have no reason, even if they quote Quorate
   for (const words of PHRASES) {
     const refused = { code: "REFUSED", reason: null };
     await assert.rejects(q.machine(desk).call(words), refused, words);
-    await assert.rejects(q.atomic().call(q.keyed(desks).at("a"), words).commit(), refused, words);
+    await assert.rejects(
+      q.transact((tx) => void tx.in(q.keyed(desks).at("a")).call(words)),
+      refused,
+      words,
+    );
     await assert.rejects(q.machine(desk).read(words), { code: "BAD_COMMAND", reason: null }, words);
   }
 });
 
 test("the keys of records do not change the reason of a table's refusal", async (t) => {
   const q = (await startCluster(t, { nodes: 1, groups: 1 })).connect();
-  const indexes = { byMail: { fields: ["mail"], unique: true } };
+  const indexes = { byMail: { unique: ["mail"] } };
   const notes = q.table(table({ name: "notes", record: typed(), key: "title", indexes })).at("main");
   for (const title of PHRASES) {
     await assert.rejects(notes.update(title, { done: true }), { reason: "record-missing" }, title);

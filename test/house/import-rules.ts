@@ -133,7 +133,7 @@ export const rooms: Readonly<Record<string, Room>> = {
   io: {
     folder: "packages/io",
     arrows: ["@quorate/base"],
-    libraries: { "csv-parse": "csv.ts", "jsonc-parser": "json/", valibot: "json/" },
+    libraries: { "csv-parse": "csv.ts", "csv-stringify": "csv.ts", "jsonc-parser": "json/", valibot: "json/" },
     nodePlaces: [""],
   },
   sdk: {
@@ -232,6 +232,7 @@ export const rooms: Readonly<Record<string, Room>> = {
     ],
     libraries: {
       commander: "",
+      luxon: "applications/table/timestamps.ts",
       "@peculiar/x509": "security/make-certificates.ts",
       "reflect-metadata": "security/make-certificates.ts",
     },

@@ -13,7 +13,7 @@ function reached(entry: URL, files = new Set<string>(), outside = new Set<string
   return outside;
 }
 
-for (const entry of ["index.ts", "codec/index.ts"]) {
+for (const entry of ["internal.ts", "codec/index.ts"]) {
   test(`what ${entry} leads to needs no Node and no ws`, () => {
     const outside = reached(new URL(`../../packages/net/src/${entry}`, import.meta.url));
     const allowed = ["base", "client", "log", "machine", "paxos", "paxos/ballot"].map((name) => `@quorate/${name}`);

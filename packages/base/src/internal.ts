@@ -92,6 +92,7 @@ export {
   isNewSqlRefusal,
   isRefusedAsTooLarge,
   readNotedNodes,
+  NEEDS_NEWER_LOG,
   NOT_UNDERSTOOD,
   readStoredReason,
   reasonOfUnknown,

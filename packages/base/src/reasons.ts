@@ -4,8 +4,6 @@
  * Whoever creates an error gives it its reason, and frames carry that as a field. But logs store and checksum refusals
  * as words, and clients of 0.8.0 look for the words in each message. So never change them.
  */
-import type { Code } from "./errors.ts";
-
 /** Tells apart errors with the same code. It is stable between releases, and the list grows. */
 export type Reason =
   | "key-reserved"
@@ -29,7 +27,16 @@ export type Reason =
   | "not-a-member";
 
 interface ReasonEntry {
-  readonly code: Code;
+  readonly code:
+    | "OVERLOADED"
+    | "REFUSED"
+    | "NOT_ACTIVE"
+    | "UNKNOWN_MACHINE"
+    | "DENIED"
+    | "BAD_OPTION"
+    | "BAD_COMMAND"
+    | "DEADLINE"
+    | "LOCK_LOST";
   /** A message with this reason contains them. */
   readonly words: string;
 }
@@ -119,6 +126,9 @@ export const REFUSAL_MARK = "the machine refused it: ";
 /** What a log stores for a command that its machine cannot decode. */
 export const NOT_UNDERSTOOD = "the machine does not understand the command";
 
+/** Why a machine does not decode a command that the version of its log lacks. */
+export const NEEDS_NEWER_LOG = "not all nodes run a release of Quorate that knows it";
+
 /** How a keyspace names a record. Users' names and keys are quoted, so they cannot pass for the words that follow. */
 const RECORD = /^table "[^"]*", tenant "(?:[^"\\]|\\.)*", key (?:"(?:[^"\\]|\\.)*"|[^\s"]+): /u;
 
@@ -135,7 +145,7 @@ export function readStoredReason(code: string, text: string): Reason | null {
     case "NOT_ACTIVE":
       return ifBegins("deploy-behind") ?? ifBegins("date-unknown");
     case "BAD_COMMAND":
-      return text === NOT_UNDERSTOOD ? "not-understood" : null;
+      return text === NOT_UNDERSTOOD || text === NEEDS_NEWER_LOG ? "not-understood" : null;
     case "UNKNOWN_MACHINE":
       return text.endsWith(` machine ${REASONS["no-application"].words}`) ? "no-application" : null;
     case "REFUSED": {

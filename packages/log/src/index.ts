@@ -55,6 +55,7 @@ export type {
   LeaderClaim,
   NodeAddress,
   NodeHeartbeat,
+  OldCopy,
   PeerMessage,
   Relay,
   SnapshotChunk,
@@ -68,5 +69,14 @@ export type { SnapshotHead } from "./wal/group-log.ts";
 export type { StoredRecord, BornRecord, PromisedLostRecord, VouchRecord, TrimRecord } from "./wal/record-codec.ts";
 export { WAL_DEFAULTS, type WalLimits } from "./wal/limits.ts";
 export type { WalFault } from "./wal/recovered.ts";
-export type { AuditReport, BytesWanted, FaultMessage, LentBytes, StateDigest } from "./transport/fault-messages.ts";
+export type {
+  AuditReport,
+  BytesWanted,
+  Details as AuditDetails,
+  DetailsWanted as AuditDetailsWanted,
+  FaultMessage,
+  Progress as ApplyProgress,
+  LentBytes,
+  StateDigest,
+} from "./transport/fault-messages.ts";
 export type { ReplicaHoldings, Timeline, Timelines } from "./host/timeline.ts";

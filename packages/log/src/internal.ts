@@ -2,16 +2,10 @@
 export * from "./index.ts";
 export { KEEP_ALL, LOSE_ALL } from "./disk/memory-disk.ts";
 export type { MissingGroup, SavedSnapshot } from "./store/saved-snapshot.ts";
-export type { OldCopy } from "./transport/transport.ts";
 export type { GroupSummary } from "./wal/group-summary.ts";
 export type { FoundRecord } from "./wal/record-codec.ts";
 export type { WrittenRecords } from "./wal/written-records.ts";
-export type {
-  Details as AuditDetails,
-  DetailsWanted as AuditDetailsWanted,
-  Progress as ApplyProgress,
-  Step,
-} from "./transport/fault-messages.ts";
+export type { Step } from "./transport/fault-messages.ts";
 export { withoutSync } from "./disk/lying-disk.ts";
 export { BLOCK_BYTES, SECTOR_BYTES } from "./disk/sector.ts";
 export { checkBatchFits } from "./host/host-options.ts";

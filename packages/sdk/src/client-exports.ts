@@ -82,7 +82,6 @@ export {
   type Image,
   keyed,
   type KeyedAskQuery,
-  type KeyedListQuery,
   type KeyedMachineDefinition,
   type KeyedOptions,
   type KeyedShape,
@@ -203,7 +202,7 @@ export type {
   KeyTuple,
   Put,
   RangeRead,
-  Transaction as KvTransaction,
+  KvTransaction,
 } from "@quorate/kv";
 export type {
   Client,

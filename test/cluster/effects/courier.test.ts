@@ -1,7 +1,7 @@
 /** Answers that are hard to provoke. `../rooms/effects.slow.test.ts` and `hard-effects.slow.test.ts` have whole clusters. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCbor } from "@quorate/base";
+import { encodeCbor, errorWithReason } from "@quorate/base";
 import { BACKLOG_FULL, EFFECTS_MACHINE, QuorateError } from "@quorate/machine";
 import { Courier } from "../../../packages/cluster/src/effects/courier.ts";
 import { failure, fakeCluster, fakeNode, fakeReplica, gate, inTurn, membershipOf } from "../fakes.ts";
@@ -103,7 +103,7 @@ test("an effect is sent again if the target says later, if its settlement is not
 });
 
 test("a failed effect pauses the longer, the less hope there is; a short wait for space is not reported", async () => {
-  const full = new QuorateError("REFUSED", "not-applied", `refused: ${BACKLOG_FULL}`);
+  const full = errorWithReason("backlog-full", `refused: ${BACKLOG_FULL}`);
   let lastPauseMs = 0;
   for (const { answer, failures, reason } of [
     { answer: full, failures: 0, reason: null },

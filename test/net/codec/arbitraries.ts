@@ -291,6 +291,7 @@ export const serverFrames: Readonly<Record<ServerFrame["kind"], fc.Arbitrary<Ser
     kind: fc.constant("error"),
     id,
     code: fc.constantFrom("NO_LEADER", "OVERLOADED", "SOMETHING_NEW"),
+    reason: fc.constantFrom(null, "key-reserved", "leader-busy"),
     outcome: fc.constantFrom("applied", "not-applied", "unknown"),
     settled: fc.boolean(),
     message: name,

@@ -91,7 +91,7 @@ test("an error of the leader comes back with its outcome, its leader, and whethe
   await until(() => leader.asked.length === 3);
   for (const [index, error] of errors.entries()) leader.asked[index]!.done(error, undefined as never);
   await until(() => received().length === 3);
-  const frame = { kind: "error", settled: false } as const;
+  const frame = { kind: "error", reason: null, settled: false } as const;
   assert.deepEqual(received(), [
     { ...frame, id: 1, code: "NO_LEADER", outcome: "unknown", message: "no more", leader: 3 },
     { ...frame, id: 2, code: "NO_LEADER", outcome: "not-applied", message: "not here", leader: 0 },

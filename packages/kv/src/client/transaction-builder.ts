@@ -15,7 +15,7 @@ import {
   type OperationDone,
   type RangeRead,
   type ReadTransaction,
-  type Transaction,
+  type KvTransaction,
   type TransactionOperation,
 } from "../machine/command.ts";
 
@@ -159,7 +159,7 @@ function createTransaction(
   when: readonly Condition[],
   operations: readonly Operation[],
   otherwise: readonly Operation[],
-): Transaction {
+): KvTransaction {
   return {
     kind: "transaction",
     when: when.map((condition) => condition.compare),
@@ -172,7 +172,7 @@ function createTransaction(
  * Converts a read-only transaction to a query, which needs no write to the log. Returns null if any
  * operation is not a range read, for instance a nested transaction.
  */
-export function toReadTransaction({ kind, when, operations, otherwise }: Transaction): ReadTransaction | null {
+export function toReadTransaction({ kind, when, operations, otherwise }: KvTransaction): ReadTransaction | null {
   return operations.every(isRange) && otherwise.every(isRange) ? { kind, when, operations, otherwise } : null;
 }
 
@@ -199,13 +199,13 @@ export function toOperationResult(done: OperationDone): OperationResult {
 
 /** Builds a transaction: `kv.transaction().when(…).do(…).otherwise(…).commit()`. */
 export class TransactionBuilder {
-  readonly #send: (transaction: Transaction, options: CallOptions) => Promise<TransactionResult>;
+  readonly #send: (transaction: KvTransaction, options: CallOptions) => Promise<TransactionResult>;
   readonly #when: Condition[] = [];
   readonly #do: Operation[] = [];
   readonly #otherwise: Operation[] = [];
 
   /** @hidden */
-  constructor(send: (transaction: Transaction, options: CallOptions) => Promise<TransactionResult>) {
+  constructor(send: (transaction: KvTransaction, options: CallOptions) => Promise<TransactionResult>) {
     this.#send = send;
   }
 

@@ -94,7 +94,7 @@ export interface Append {
  * Applies `operations` if all conditions in `when` hold, and `otherwise` if not. All changes get
  * the same revision. If one operation is refused, nothing is changed.
  */
-export interface Transaction {
+export interface KvTransaction {
   readonly kind: "transaction";
   readonly when: readonly Compare[];
   readonly operations: readonly TransactionOperation[];
@@ -121,7 +121,7 @@ export interface Compact {
 }
 
 /** An operation. Clients send it as a command of its own, or within a transaction. */
-export type TransactionOperation = Put | Delete | CompareAndSet | Increment | Append | Transaction | RangeRead;
+export type TransactionOperation = Put | Delete | CompareAndSet | Increment | Append | KvTransaction | RangeRead;
 export type Command = TransactionOperation | Compact;
 
 export type Operator = "=" | "!=" | "<" | ">";

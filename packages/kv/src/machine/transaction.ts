@@ -15,7 +15,7 @@ import {
   type RangeRead,
   refused,
   type Refused,
-  type Transaction,
+  type KvTransaction,
   type TransactionOperation,
 } from "./command.ts";
 import { compareBytes, isConditionMet } from "./compare.ts";
@@ -56,7 +56,11 @@ function applyByKind(step: Step, operation: TransactionOperation, depth: number)
   }
 }
 
-function transaction(step: Step, { when, operations, otherwise }: Transaction, depth: number): OperationDone | Refused {
+function transaction(
+  step: Step,
+  { when, operations, otherwise }: KvTransaction,
+  depth: number,
+): OperationDone | Refused {
   const { nestingMax } = step.limits;
   if (depth > nestingMax) return refused("TOO_MANY", "nested transactions", depth, nestingMax);
   const operationRefusal = limitOperations(step, when.length);

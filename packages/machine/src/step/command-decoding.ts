@@ -1,4 +1,4 @@
-import { decodeWithMaps, reasonOf } from "@quorate/base";
+import { decodeWithMaps, NEEDS_NEWER_LOG, reasonOf } from "@quorate/base";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { ActiveMachine } from "./active-machines.ts";
 import { sessionCommands } from "../session/command.ts";
@@ -24,7 +24,7 @@ export function decodeCommand(
     if (version < definition.version && definition.versionFor!(decoded) > version)
       return { reason: `it needs a newer version than ${version}` };
     if (definition.logVersionFor !== undefined && definition.logVersionFor(decoded) > logVersion)
-      return { reason: "not all nodes run a release of Quorate that knows it" };
+      return { reason: NEEDS_NEWER_LOG };
     return { command: decoded, position: definition.positions?.ofCommand(decoded) ?? null };
   } catch (error) {
     if (isReplicaFailure(error, logVersion)) throw error;

@@ -27,7 +27,7 @@ import {
   type KeyTuple,
   type OperationDone,
   refused,
-  type Transaction,
+  type KvTransaction,
   type TransactionOperation,
 } from "../../machine/command.ts";
 import { KV_LIMITS } from "../../machine/limits.ts";
@@ -123,7 +123,7 @@ function createKeyspace(router: KeyspaceRouter, name: string, tenant: string): K
   return keyspace;
 }
 
-type Commit = (transaction: Transaction, options: CallOptions) => Promise<KeyspaceTransactionResult>;
+type Commit = (transaction: KvTransaction, options: CallOptions) => Promise<KeyspaceTransactionResult>;
 type Done<K> = Extract<OperationDone, { readonly kind: K }>;
 type DeleteOptions = Parameters<Keyspace["deleteRange"]>[1];
 type Deleted = Awaited<ReturnType<Keyspace["deleteRange"]>>;
@@ -273,11 +273,11 @@ class KeyspaceClient implements Methods {
   }
 
   /** A transaction within one range is an ordinary command, or a query if it only reads. */
-  async #commit(given: Transaction, options: CallOptions): Promise<KeyspaceTransactionResult> {
+  async #commit(given: KvTransaction, options: CallOptions): Promise<KeyspaceTransactionResult> {
     const scope = this.#scope;
     const parts = given.when.length + given.operations.length + given.otherwise.length;
     if (parts > PARTS_MAX) throw toKvError(refused("TOO_MANY", "conditions and operations", parts, PARTS_MAX));
-    const transaction: Transaction = {
+    const transaction: KvTransaction = {
       kind: "transaction",
       when: given.when.map((condition) => scope.condition(condition)),
       operations: given.operations.map((operation) => scope.operation(operation)),

@@ -1,6 +1,6 @@
 import { type Caller, type CallOptions, lineageOf } from "@quorate/machine";
 import { MAIN_GROUP, type Span } from "@quorate/ranges";
-import type { Transaction } from "../../machine/command.ts";
+import type { KvTransaction } from "../../machine/command.ts";
 import type { Keyspace, KeyspaceTransactionResult } from "./keyspace.ts";
 
 /** What the client of a keyspace needs from the connection. All keys are routing keys. */
@@ -18,7 +18,7 @@ export interface KeyspaceRouter {
   ): Promise<T>;
   callerOf(group: number): Caller;
   /** Runs a transaction over groups. Its keys are those of `keyspace`, not routing keys. */
-  commit(keyspace: Keyspace, transaction: Transaction, options: CallOptions): Promise<KeyspaceTransactionResult>;
+  commit(keyspace: Keyspace, transaction: KvTransaction, options: CallOptions): Promise<KeyspaceTransactionResult>;
   /** Yields the tenants of a keyspace. */
   tenantsOf(keyspace: string, options: CallOptions): AsyncIterable<string>;
   nowMs(): number;

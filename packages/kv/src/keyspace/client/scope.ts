@@ -12,7 +12,7 @@ import {
   type OperationDone,
   type Refused,
   refused,
-  type Transaction,
+  type KvTransaction,
   type TransactionOperation,
 } from "../../machine/command.ts";
 import { KV_LIMITS } from "../../machine/limits.ts";
@@ -22,7 +22,7 @@ import { parseReason } from "../machine/refusal-reason.ts";
 import { prefixSpan, spanOfRange } from "../routing.ts";
 
 /** An operation that keyspaces have. */
-export type FlatOperation = Exclude<TransactionOperation, Transaction>;
+export type FlatOperation = Exclude<TransactionOperation, KvTransaction>;
 
 /** Converts between the keys of one tenant and routing keys. */
 export class Scope {

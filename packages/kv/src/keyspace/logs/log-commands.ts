@@ -8,7 +8,7 @@ import {
   FLAG_KEYS_ONLY,
   type Put,
   type RangeRead,
-  type Transaction,
+  type KvTransaction,
 } from "../../machine/command.ts";
 import type { Store } from "../../machine/store.ts";
 import { KEYSPACE_NAME_LENGTH_MAX, parseRoutingKey, spanOfRange, tenantSpanOf } from "../routing.ts";
@@ -85,7 +85,7 @@ export function spanOfAppend({ prefix, known }: Pick<Append, "prefix" | "known">
 }
 
 /** Returns the reads with which an append begins. */
-export function readOfAppend(command: Append): RangeRead | Transaction {
+export function readOfAppend(command: Append): RangeRead | KvTransaction {
   const flags = FLAG_DESCENDING | FLAG_KEYS_ONLY;
   const last: RangeRead = {
     kind: "range",
@@ -132,7 +132,7 @@ export function checkUnwatched({ operation }: Unwatched): void {
  *
  * @param revision - that of the step, in which a transaction may have written the last entry.
  */
-export function planAppend(store: Store, command: Append, revision: number): { puts: Transaction; end: number } {
+export function planAppend(store: Store, command: Append, revision: number): { puts: KvTransaction; end: number } {
   const { prefix, known, entries } = command;
   const [last] = store.statesIn(spanOfAppend(command), "", true);
   if (last === undefined && known > 0) refuse(`${INNER_WORDS["log-ends-earlier"]} ${known}`);
