@@ -32,8 +32,8 @@ const UNCLOSED = "a quoted cell begins in this row, but never ends";
 const STRAY_QUOTE = 'a quote is out of place. Put a cell with quotes into quotes, and double its own: "a ""b"""';
 
 /**
- * Returns the separator that a file names in a line `sep=`, or else the commonest one of its first line. The option
- * `delimiter_auto` of csv-parse throws at a quoted cell, and at any character beyond ASCII.
+ * Returns the separator that a file names in a line `sep=`, or else the commonest one of its first line. The
+ * detection of csv-parse throws at a quoted cell, and at any character beyond ASCII.
  */
 export async function findSeparator(input: InputFile): Promise<string> {
   for await (const { text } of readLines(input.path, ROW_BYTES_MAX, input)) {
