@@ -121,14 +121,9 @@ test("a token function makes the client use TLS for other machines", () => {
   );
 });
 
-test("a second argument, and fields that resemble defaultTimeoutMs, only get a warning", (t) => {
+test("a second argument is refused without its values, and so is an unknown field", () => {
   const { endpoints, platform } = createWorld();
-  const { mock } = t.mock.method(process, "emitWarning", () => undefined);
-  connectFrom(platform, endpoints, [0, [endpoints]]);
-  assert.equal(mock.callCount(), 0, "map() passes an index");
-  connectFrom(platform, endpoints, [{ token: "secret" }]);
-  connectFrom(platform, { endpoints, defaultTimeout: 1 });
-  const [second, field] = mock.calls.map(({ arguments: [warning] }) => warning.message);
-  assert.match(second, /^connect ignores its second argument \(\{ token \}\)/u);
-  assert.match(field, /ignores the unknown field "defaultTimeout"/u);
+  const message = /^connect\(endpoints\) cannot obey a further argument \(\{ token \}\)/u;
+  assert.throws(() => connectFrom(platform, endpoints, [{ token: "secret" }]), { code: "BAD_OPTION", message });
+  assert.throws(() => connectFrom(platform, { endpoints, defaultTimeout: 1 }), /"defaultTimeoutMs" in place of/u);
 });

@@ -23,7 +23,7 @@ async function drain(items: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of items);
 }
 
-test("each call takes its own options in silence, refuses a near miss, and warns once of another field", async (t) => {
+test("each call takes its own options in silence, and refuses any other, with a hint at a near miss", async (t) => {
   const { q, warnings } = await start(t);
   const [shop, rooms, mails] = [q.keyspace("shop"), q.keyed(sums), jobQueue(q, "mails")];
   const [page, lifetime] = [{ limit: 1, descending: true, keysOnly: true, level: "lease" }, { ttlMs: 60_000 }];
@@ -54,12 +54,13 @@ test("each call takes its own options in silence, refuses a near miss, and warns
   for (const [name, call] of Object.entries(calls)) {
     await call({ signal: new AbortController().signal, ttl: undefined });
     await assert.rejects(call({ singal: AbortSignal.abort() }), { code: "BAD_OPTION", message: /"signal" in place/ });
-    assert.deepEqual(warnings, [], name);
-    for (const colour of ["red", "blue"]) await call({ colour });
-    assert.deepEqual(
-      warnings.splice(0).map((message) => message.split(". ")[0]),
-      [`${name} ignores the unknown field "colour"`],
+    await assert.rejects(call({ colour: "red" }), { code: "BAD_OPTION", message: /without "colour" \(known are /u });
+    await assert.rejects(
+      call({ signal: new AbortController().signal, singal: 1 }),
+      { message: /without "singal"/u },
+      name,
     );
+    assert.deepEqual(warnings, [], name);
   }
 });
 
@@ -97,16 +98,13 @@ test("a contradiction is refused, and changes nothing", async (t) => {
   await assert.rejects(election("e", q.client, q.lock).campaign(VALUE, { shared: true }), /only one client leads/);
 });
 
-test("a near miss beside the right name, and options where none are taken, get a warning", async (t) => {
-  const { q, warnings } = await start(t);
-  await q.kv.put("a", "1", { ttl: 60, ttlMs: 60_000 });
-  assert.notEqual((await q.kv.get("a")).expiresAtMs, 0);
-  ["a"].map(operation.get);
-  operation.increment("a", 1, { ttlMs: 5 });
-  assert.deepEqual(
-    warnings.map((message) => message.split(". ")[0]),
-    ['kv.put ignores the unknown field "ttl"', 'operation.increment ignores the unknown field "ttlMs"'],
-  );
+test("a surplus argument is refused, and so is a signal in the place of options", async (t) => {
+  const { q } = await start(t);
+  const message = /^operation\.increment\(.*\) cannot obey a further argument \(\{ ttlMs \}\)/u;
+  assert.throws(() => operation.increment("a", 1, { ttlMs: 5 }), { code: "BAD_OPTION", message });
+  assert.throws(() => ["a"].map(operation.get), /wrap the call in an arrow function/u);
+  await assert.rejects(q.kv.put("a", "1", AbortSignal.abort()), /options must be a plain object/u);
+  assert.equal(await q.kv.get("a", undefined, undefined), null);
 });
 
 test("adding a job obeys its signal and its time limit", async (t) => {

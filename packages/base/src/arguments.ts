@@ -1,6 +1,5 @@
 import { QuorateError } from "./errors.ts";
-import { nearMissesOf } from "./near-miss.ts";
-import { isFirstWarning, warnOfIgnored } from "./warn.ts";
+import { nearestName } from "./near-miss.ts";
 
 /**
  * Checks one argument. Returns an empty string if the argument is valid. Otherwise, returns the
@@ -141,23 +140,21 @@ export function fields(rules: Signature): ArgumentRule {
   };
 }
 
-/**
- * Accepts an object of options whose fields follow `rules`. Refuses a near miss of their names, such as `ttl` for
- * `ttlMs`. Any other field gets one warning for each function, because programs pass larger objects, too.
- */
+/** Accepts an object of options whose fields follow `rules`, and refuses any other field unless it is `undefined`. */
 export function knownFields(rules: Signature): ArgumentRule {
   const [rule, names] = [fields(rules), Object.keys(rules)];
-  const [known, findMeantName] = [new Set(names), nearMissesOf(names)];
+  const known = new Set(names);
   return (value) => {
     if (typeof value !== "object" || value === null || Array.isArray(value)) return "an object";
+    // These have no fields to check, so they would pass for empty options.
+    if (NO_OPTIONS.has(Object.prototype.toString.call(value))) return "a plain object";
     const given = value as Readonly<Record<string, unknown>>;
     for (const name in given) {
       if (known.has(name) || given[name] === undefined) continue;
-      const meant = findMeantName(name, (each) => given[each] !== undefined);
-      if (meant !== undefined) return `an object with "${meant}" in place of ${show(name)}`;
-      if (!isFirstWarning(`${checkedFunction} ${name}`)) continue;
-      const hint = names.length === 0 ? "It takes no options there" : `Known are ${names.join(", ")}`;
-      warnOfIgnored(`${checkedFunction} ignores the unknown field ${show(name)}. ${hint}.`);
+      const meant = nearestName(name, names);
+      if (meant !== undefined && given[meant] === undefined)
+        return `an object with "${meant}" in place of ${show(name)}`;
+      return `an object without ${show(name)} (${names.length === 0 ? "it has no options" : `known are ${names.join(", ")}`})`;
     }
     return rule(value);
   };
@@ -168,7 +165,7 @@ export function options(rules: Signature): ArgumentRule {
   return optional(knownFields(allOptional(rules)));
 }
 
-/** Accepts an object with these fields, and refuses any other field. */
+/** Like {@link knownFields}, for stored commands. Their results have its words, so these must never change. */
 export function exactFields(rules: Signature): ArgumentRule {
   const rule = fields(rules);
   return (value) => {
@@ -188,11 +185,11 @@ export function exactOptions(rules: Signature): ArgumentRule {
  * Checks the arguments of a public function. Call it before the function has any effect.
  *
  * @param functionName - name of the function as its caller writes it, for instance `kv.put`.
+ * @param values - all arguments of the call, such as `arguments`. Those beyond the signature are refused.
  * @throws QuorateError `BAD_OPTION`, whose message names the argument, the given value and the
  * values that are accepted.
  */
-export function checkArguments(functionName: string, signature: Signature, values: readonly unknown[]): void {
-  checkedFunction = functionName;
+export function checkArguments(functionName: string, signature: Signature, values: ArrayLike<unknown>): void {
   let index = 0;
   for (const name in signature) {
     const value = values[index++];
@@ -209,10 +206,19 @@ export function checkArguments(functionName: string, signature: Signature, value
     const message = `${functionName}: ${name} must be ${expected}. Given: ${show(value)}. Nothing was sent.`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, { argument: name }, null, cause);
   }
-  // Only a plain object looks like options: `map` and event listeners pass further arguments, too.
-  const surplus = values[index];
-  if (typeof surplus === "object" && surplus !== null && Object.getPrototypeOf(surplus) === Object.prototype)
-    NO_OPTIONS(surplus);
+  for (; index < values.length; index++)
+    if (values[index] !== undefined) throw surplusError(functionName, signature, index, values[index]);
+}
+
+/** The message shows no value, because it may be a token. */
+function surplusError(functionName: string, signature: Signature, index: number, surplus: unknown): QuorateError {
+  const isObject =
+    typeof surplus === "object" && surplus !== null && Object.getPrototypeOf(surplus) === Object.prototype;
+  const given = isObject ? `{ ${Object.keys(surplus).join(", ")} }` : `of the type ${typeof surplus}`;
+  const message =
+    `${functionName}(${Object.keys(signature).join(", ")}) cannot obey a further argument (${given}). ` +
+    "Leave it out. If a listener or map passes it, wrap the call in an arrow function. Nothing was sent.";
+  return new QuorateError("BAD_OPTION", "not-applied", message, { argument: index + 1 });
 }
 
 /**
@@ -249,10 +255,13 @@ export function withCheckedArguments<T extends object>(
   return checked as T;
 }
 
-/** The function whose arguments are being checked, for warnings. A rule gets only its value. */
-let checkedFunction = "a call";
-
-const NO_OPTIONS = /* @__PURE__ */ knownFields({});
+const NO_OPTIONS = /* @__PURE__ */ new Set([
+  "[object AbortSignal]",
+  "[object Date]",
+  "[object Map]",
+  "[object Promise]",
+  "[object Set]",
+]);
 const WELL_FORMED = "a well-formed text, without half an emoji (half a surrogate pair)";
 const UNPAIRED_SURROGATE = /[\uD800-\uDFFF]/u;
 

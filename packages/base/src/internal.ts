@@ -79,7 +79,7 @@ export { defaultLimits, describeRange, usableLimits } from "./limits.ts";
 export { brandClass, sharedByCopies, sharedInRelease } from "./copies.ts";
 export { nameNodes } from "./name-nodes.ts";
 export { namedLimits } from "./named-limits.ts";
-export { nearMissesOf } from "./near-miss.ts";
+export { nearestName } from "./near-miss.ts";
 export { LEASED_RUNS, LeasedRuns, leasedRunsOf } from "./leased-runs.ts";
 export { forwardAbort, onAbort } from "./on-abort.ts";
 export { plainBytes } from "./plain-bytes.ts";

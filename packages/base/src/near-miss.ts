@@ -36,26 +36,12 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
   when: "if compare conditions",
 };
 
-/** Options that joined a released function. Programs may already pass similar fields, such as `node`, so those only warn. */
-const ADDED_LATER = ["mode", "ifAvailable", "print", "conditions", "defaultTimeoutMs", "holdMsMax"];
-
-const REMEMBERED_MAX = 256;
-
-/**
- * Returns the known name that `name` is a near miss of; undefined if there is none. If that name is given too, the
- * user has not confused them.
- */
-export type FindMeantName = (name: string, isGiven: (known: string) => boolean) => string | undefined;
-
-export function nearMissesOf(known: readonly string[]): FindMeantName {
-  // A harmless field may come with each call, or each line of a file.
-  let remembered: Map<string, readonly string[]> | undefined;
-  return (name, isGiven) => {
-    if (remembered === undefined || remembered.size >= REMEMBERED_MAX) remembered = new Map();
-    const meant = remembered.get(name) ?? known.filter((each) => !ADDED_LATER.includes(each) && isNearMiss(name, each));
-    remembered.set(name, meant);
-    return meant.some(isGiven) ? undefined : meant[0];
-  };
+/** Returns the known name that is nearest to `name`, as a hint in an error. Undefined if none resembles it. */
+export function nearestName(name: string, known: readonly string[]): string | undefined {
+  // `tokensFile` has all words of `tokens`.
+  const words = stemOf(name);
+  const isPartOfName = (each: string): boolean => stemOf(each).every((word) => words.includes(word));
+  return known.find((each) => isNearMiss(name, each)) ?? known.find(isPartOfName);
 }
 
 function isNearMiss(name: string, known: string): boolean {

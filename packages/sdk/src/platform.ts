@@ -1,4 +1,4 @@
-import { argument, type Clock, isFirstWarning, warnOfIgnored } from "@quorate/base";
+import { argument, type Clock } from "@quorate/base";
 import type { ClientLimits, ClientOptions, Dial, FollowPage } from "@quorate/client";
 import { CONNECT_ARGUMENTS } from "./arguments.ts";
 import type { ConnectArgument, ConnectOptions } from "./connect-options.ts";
@@ -35,23 +35,11 @@ export interface Platform {
 
 /** Checks the arguments of `connect`, and returns the long form of the first one. */
 export function checkConnectOptions(options: ConnectArgument, surplus: readonly unknown[]): ConnectOptions {
-  argument.checkArguments("connect", CONNECT_ARGUMENTS, [options]);
-  warnOfSurplus(surplus);
+  argument.checkArguments("connect", CONNECT_ARGUMENTS, [options, ...surplus]);
   if (typeof options === "string") return { endpoints: options.replace(/,\s*$/, "").split(",") };
   if (!("endpoints" in options)) return { endpoints: options };
   // A token that was read from a file ends with a line break.
   return typeof options.token === "string" ? { ...options, token: options.token.trim() } : options;
-}
-
-/** The warning shows no values, because one may be a token. */
-function warnOfSurplus([second, third]: readonly unknown[]): void {
-  const isCalledByMap = typeof second === "number" && Array.isArray(third);
-  if (second === undefined || isCalledByMap) return;
-  const given = typeof second === "object" && second !== null ? `{ ${Object.keys(second).join(", ")} }` : typeof second;
-  if (!isFirstWarning(`connect ${given}`)) return;
-  warnOfIgnored(
-    `connect ignores its second argument (${given}). Pass one object, as in connect({ endpoints: [...], token, defaultTimeoutMs }).`,
-  );
 }
 
 /** @param onAccepted - gets each result of a token function that a node has accepted. */

@@ -1,4 +1,4 @@
-import { nearMissesOf } from "@quorate/base";
+import { nearestName } from "@quorate/base";
 import * as v from "valibot";
 
 import { normalName, Numeral } from "./values.ts";
@@ -102,7 +102,6 @@ export function fields<Entries extends v.ObjectEntries>(
   { keepsUnknown = false }: { readonly keepsUnknown?: boolean } = {},
 ): Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>> {
   const names = new Map(Object.keys(entries).map((name) => [normalName(name), name]));
-  const findMeantName = nearMissesOf(Object.keys(entries));
   const schema: unknown = keepsUnknown ? v.looseObject(entries, MISSING) : v.object(entries, MISSING);
   const renamed = converted(v.unknown(), (value, refuse) => {
     const isObject = typeof value === "object" && value !== null && Object.getPrototypeOf(value) === null;
@@ -121,7 +120,7 @@ export function fields<Entries extends v.ObjectEntries>(
       const { object: input, unknown } = dataset.value;
       for (const key of unknown) {
         const isGiven = (name: string): boolean => (input[name] ?? null) !== null;
-        const meant = isGiven(key) ? findMeantName(key, isGiven) : undefined;
+        const meant = isGiven(key) ? nearestName(key, Object.keys(entries)) : undefined;
         if (meant === undefined) continue;
         const message = `the field ${shown(key)} is unknown. Write "${meant}" in its place`;
         return addIssue({ message, path: [{ type: "object", origin: "key", input, key, value: input[key] }] });
