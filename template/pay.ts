@@ -13,6 +13,6 @@ export function pay(q: Quorate, requestId: string, from: string, to: string, cen
       tx.queue(receipts).add(payment);
       return payment;
     },
-    { idempotencyKey: requestId },
+    { idempotencyKey: requestId, request: ["pay", from, to, cents] },
   );
 }

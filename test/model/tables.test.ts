@@ -129,7 +129,9 @@ class TablesModel {
         return { stamp, ...outcome };
       };
       const send = () =>
-        caller.client.transact(run, { idempotencyKey: key }).catch((error) => error.result ?? refusalOf(error));
+        caller.client
+          .transact(run, { idempotencyKey: key, request: "any parts" })
+          .catch((error) => error.result ?? refusalOf(error));
       const outcome = await this.#history.call(`transact ${show({ release, parts, key, throws })}`, send, effect);
       if (outcome.stamp < stamp) this.#run.hit("idempotency key returns an earlier result");
       if (outcome.error === "not-unique") this.#run.hit("unique index refuses a transaction");

@@ -68,10 +68,12 @@ class TransactionsModel {
       if (own.writes.length > 0) this.#committing.add(caller);
       return name;
     };
+    // Scripts that differ share a request, so that the result shows which one has run.
+    const once = idempotencyKey === null ? null : { idempotencyKey, request: script.length % 2 };
     const send = async (options) => ({
-      value: await caller.client.transact(run, { ...options, ...(idempotencyKey && { idempotencyKey }) }),
+      value: await caller.client.transact(run, { ...options, ...once }),
     });
-    const effect = (state, real) => runTransact(state, trace, idempotencyKey, real, this.#run.isSerial);
+    const effect = (state, real) => runTransact(state, trace, once, real, this.#run.isSerial);
     const what = [script, throws, idempotencyKey];
     const answer = await this.#record(caller, what, haste, send, effect);
     this.#committing.delete(caller);

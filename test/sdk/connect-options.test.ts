@@ -104,7 +104,7 @@ test("the first accepted token decides the scope, and another scope gets a warni
   const { cluster, endpoints, platform, warnings, outcomeOf } = createWorld();
   let token = "wrong";
   const q = connectFrom(platform, { endpoints, token: () => token });
-  assert.equal((await outcomeOf(q.transact(() => 1, { idempotencyKey: "k" }))).code, "DENIED");
+  assert.equal((await outcomeOf(q.transact(() => 1, { idempotencyKey: "k", request: "r" }))).code, "DENIED");
   for (token of [tokenOf("shop"), tokenOf("shop"), tokenOf("blog"), tokenOf("blog")]) {
     cluster.cut(1);
     assert.equal(await outcomeOf(q.client.call("m", NO_BYTES), 5_000), "ok");

@@ -15,6 +15,6 @@ test("an idempotencyKey gets advice that the machine can follow", async (t) => {
   });
   const room = q.keyed(counters).at("a");
   await assert.rejects(room.call(1, once), { code: "BAD_OPTION", message: /within q\.transact/u });
-  for (let count = 0; count < 2; count++) await q.transact((tx) => tx.in(room).call(1), once);
+  for (let count = 0; count < 2; count++) await q.transact((tx) => tx.in(room).call(1), { ...once, request: "call" });
   assert.equal(await room.read(), 1);
 });

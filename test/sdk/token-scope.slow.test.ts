@@ -15,10 +15,10 @@ test("a transaction finds its idempotency key under any later token", async (t) 
     { clock: end.process.clock, createDial, seed: 7, owner: "", staysAtOneNode: false },
     { endpoints: cluster.endpoints, token: async () => token, onWarning: () => undefined },
   );
-  assert.equal(await q.transact(() => "first", { idempotencyKey: "k" }), "first");
+  assert.equal(await q.transact(() => "first", { idempotencyKey: "k", request: "r" }), "first");
   assert.notEqual(await q.keyspace("quorate.once.shop").get("k"), null);
   token = tokenOf("blog");
   cluster.world.resetConnections(end);
   await q.kv.put("a", "1");
-  assert.equal(await q.transact(() => "second", { idempotencyKey: "k" }), "first");
+  assert.equal(await q.transact(() => "second", { idempotencyKey: "k", request: "r" }), "first");
 });

@@ -67,7 +67,7 @@ export {
   withTimerAt,
 } from "./outcomes/outcome.ts";
 export { lockBuiltins, watchBuiltins } from "./runner/builtins.ts";
-export { describeOnce, isOnceOutcome, RESULT_ROWS, resultKeysOf } from "./machines/stored-results.ts";
+export { describeOnce, isOnceOutcome, RESULT_ROWS, resultKeysOf, withSortedFields } from "./machines/stored-results.ts";
 export { inProcessRunners } from "./runner/in-process.ts";
 export type {
   CallAnswer,

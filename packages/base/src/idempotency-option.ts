@@ -7,7 +7,7 @@
 import { type ArgumentRule, checkArguments, knownFields, type Signature } from "./arguments.ts";
 
 const EXPECTED = 'an object without "idempotencyKey", which this call cannot obey. ';
-const USE_TRANSACT = "Remove it, or make the change within q.transact(run, { idempotencyKey })";
+const USE_TRANSACT = "Remove it, or make the change within q.transact(run, { idempotencyKey, request })";
 
 /** Null counts as absent, because `headers.get` returns it. */
 export function idempotencyKeyIn(options: unknown): unknown {

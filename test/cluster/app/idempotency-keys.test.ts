@@ -2,17 +2,19 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { queue, room, table, typed } from "@quorate/app";
+import { decodeCbor, encodeCbor } from "@quorate/base";
 import { operation } from "@quorate/kv";
 import { election } from "@quorate/lock";
 import { fromReducer, keyed } from "@quorate/machine";
 import { actor } from "@quorate/sdk";
 import { announce, jobQueue, oncePer, rateLimiter, whileLeader } from "../../../packages/sdk/src/recipes/index.ts";
-import { storedKeyOf } from "../../../packages/sdk/src/app/idempotency-key.ts";
+import { requestKeyOf, storedKeyOf } from "../../../packages/sdk/src/app/idempotency-key.ts";
 import { startApp } from "./app-cluster.ts";
 
 const ALONE = { nodes: 1, groups: 1 };
 const BAD_OPTION = { code: "BAD_OPTION", outcome: "not-applied", message: /idempotencyKey/ };
 const KEY = { idempotencyKey: "request 1" };
+const ONCE = { ...KEY, request: "charge" };
 const LONG = "r".repeat(200);
 
 const mails = queue({ name: "mails", job: typed() });
@@ -43,13 +45,25 @@ test("the stored form of a key never changes", () => {
 
 test("each key protects its own call, and no other", async (t) => {
   const { q } = await startApp(t, app, ALONE);
-  const texts = [LONG, `${LONG}a`, `${LONG}b`, storedKeyOf(`${LONG}a`), "x".repeat(20_000), "\ud800", "\ud801", "[1]"];
+  const texts = [
+    LONG,
+    `${LONG}a`,
+    `${LONG}b`,
+    storedKeyOf(`${LONG}a`),
+    "x".repeat(20_000),
+    "\ud800",
+    "\ud801",
+    "[1]",
+    requestKeyOf(LONG),
+    "a",
+    requestKeyOf("a"),
+  ];
   const keys = [...texts, 7, 12345n, 10n ** 300n, [1], ["1"], { id: 1 }, Uint8Array.of(1), new Date(1)];
   let runs = 0;
   for (let round = 0; round < 2; round++)
     for (const [index, idempotencyKey] of keys.entries()) {
       assert.equal(await q.room(accounts).at("ann", { idempotencyKey }).charge(), index + 1);
-      assert.equal(await q.transact(() => ++runs, { idempotencyKey }), index + 1);
+      assert.equal(await q.transact(() => ++runs, { idempotencyKey, request: "count" }), index + 1);
     }
 });
 
@@ -61,11 +75,37 @@ test("a key that identifies no request fails a call, but not a read", async (t) 
   for (const idempotencyKey of [...empty, true, Symbol("a"), () => 1, new Map(), Promise.resolve("a"), cyclic]) {
     const ann = q.room(accounts).at("ann", { idempotencyKey });
     await assert.rejects(ann.charge(), BAD_OPTION);
-    await assert.rejects(q.transact(assert.fail, { idempotencyKey }), BAD_OPTION);
+    await assert.rejects(q.transact(assert.fail, { idempotencyKey, request: "fail" }), BAD_OPTION);
     assert.deepEqual(await ann.read(), { charges: 0 });
   }
   assert.throws(() => q.room(accounts).at("ann", { idempotency_key: "1" }), BAD_OPTION);
   assert.equal(await q.room(accounts).at("ann", { idempotencyKey: null }).charge(), 1);
+});
+
+test("transact refuses a key without a request, and a key that another request has used", async (t) => {
+  const { q } = await startApp(t, app, ALONE);
+  const balances = q.keyspace("balances");
+  const book = (cents, request) =>
+    q.transact((tx) => (tx.in(balances).increment("ann", cents), cents), { ...KEY, request });
+  const cyclic = [];
+  cyclic.push(cyclic);
+  for (const request of [undefined, null, "", () => 1, new URL("http://a"), cyclic])
+    await assert.rejects(book(-500, request), { ...BAD_OPTION, message: /\brequest\b.*"refund"/ });
+  assert.equal(await book(-500, { kind: "pay", cents: 500 }), -500);
+  assert.equal(await book(-1, { cents: 500, kind: "pay" }), -500);
+  for (const request of [{ kind: "refund", cents: 500 }, { kind: "pay", cents: "500" }, "pay"])
+    await assert.rejects(book(500, request), { code: "REFUSED", outcome: "not-applied", message: /another request/ });
+  assert.equal((await balances.get("ann")).text, "-500");
+});
+
+test("transact shares its results with clients that know no request", async (t) => {
+  const { q } = await startApp(t, app, ALONE);
+  const results = q.keyspace("quorate.once");
+  await results.put("old", encodeCbor("first"));
+  for (const request of ["pay", "refund"])
+    assert.equal(await q.transact(assert.fail, { idempotencyKey: "old", request }), "first");
+  await q.transact(() => "second", { idempotencyKey: "new", request: "pay" });
+  assert.equal(decodeCbor(new Uint8Array((await results.get("new")).value)), "second");
 });
 
 test("a write that cannot obey a key fails, and changes nothing", async (t) => {
@@ -105,7 +145,7 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
     () => q.table(users).at("t").put({ id: 1 }, KEY),
     () => q.table(users).at("t").update(1, {}, KEY),
     () => q.transact((tx) => tx.room(accounts).at("ann", KEY).charge()),
-    () => q.transact((tx) => tx.room(accounts).at("ann", KEY).charge(), { idempotencyKey: "another" }),
+    () => q.transact((tx) => tx.room(accounts).at("ann", KEY).charge(), { ...ONCE, idempotencyKey: "another" }),
     () => q.transact((tx) => tx.table(users).at("t", KEY).insert({ id: 1 })),
     () => q.transact((tx) => tx.queue(mails).add("hello", KEY)),
     () => q.transact((tx) => tx.in(keys).increment("a", 1, KEY)),
@@ -169,7 +209,7 @@ test("locks and deletes take effect with a key, and warn of it", async (t) => {
 
 test("a room may be given the key of its transaction", async (t) => {
   const { q } = await startApp(t, app, ALONE);
-  for (let round = 0; round < 2; round++) await q.transact((tx) => tx.room(accounts).at("ann", KEY).charge(), KEY);
+  for (let round = 0; round < 2; round++) await q.transact((tx) => tx.room(accounts).at("ann", KEY).charge(), ONCE);
   assert.deepEqual(await q.room(accounts).at("ann").read(), { charges: 1 });
 });
 
@@ -181,7 +221,7 @@ test("in a group that is not upgraded, a call with a key fails, and a transactio
   const { q } = await startApp(t, app, { ...ALONE, perNode: () => ({ hooks: { beforeOpen } }) });
   const notActive = { code: "NOT_ACTIVE", outcome: "not-applied", message: /quorate upgrade status/ };
   await assert.rejects(q.room(accounts).at("ann", KEY).charge(), notActive);
-  for (let round = 0; round < 2; round++) await q.transact((tx) => tx.room(accounts).at("ann").charge(), KEY);
+  for (let round = 0; round < 2; round++) await q.transact((tx) => tx.room(accounts).at("ann").charge(), ONCE);
   assert.deepEqual(await q.room(accounts).at("ann").read(), { charges: 1 });
 });
 
@@ -228,7 +268,7 @@ test("the writes of a handle that was given a key obey it or fail, and its reads
     const key = { idempotencyKey: String(write) };
     const run = (tx) => write(tx, key);
     await assert.rejects(q.transact(run), BAD_OPTION, String(write));
-    for (let round = 0; round < 2; round++) await q.transact(run, key);
+    for (let round = 0; round < 2; round++) await q.transact(run, { ...key, request: "write" });
   }
   for (let round = 0; round < 2; round++) assert.equal(await q.room(accounts, KEY).at("ann").charge(), 1);
   assert.equal((await keys.get("n")).text, "2");

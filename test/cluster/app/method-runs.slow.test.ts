@@ -28,7 +28,8 @@ const [low, high] = [false, true].map((isHigh) =>
   "abcdefghijklmnop".split("").find((id) => positionOf(`accounts/${id}`) >= POSITIONS / 2 === isHigh),
 );
 
-const withKey = (q, hot, idempotencyKey) => q.transact((tx) => tx.room(accounts).at(hot).add(), { idempotencyKey });
+const withKey = (q, hot, idempotencyKey) =>
+  q.transact((tx) => tx.room(accounts).at(hot).add(), { idempotencyKey, request: "add" });
 const overGroups = (q, hot) =>
   q.transact((tx) => {
     tx.room(accounts).at(hot).add();

@@ -224,13 +224,16 @@ test("an idempotency key returns the first result for a day, and does not store 
   const cluster = await startCluster(t, { nodes: 1, groups: 2 });
   const q = cluster.connect();
   const take = (idempotencyKey) =>
-    q.transact(async (tx) => new Set([await tx.table(items).at("t").nextNumber()]), { idempotencyKey });
+    q.transact(async (tx) => new Set([await tx.table(items).at("t").nextNumber()]), {
+      idempotencyKey,
+      request: "take",
+    });
   await assert.rejects(
-    q.transact(() => assert.fail("on purpose"), { idempotencyKey: "a" }),
+    q.transact(() => assert.fail("on purpose"), { idempotencyKey: "a", request: "fail" }),
     /on purpose/,
   );
   await assert.rejects(
-    q.transact(() => () => 1, { idempotencyKey: "a" }),
+    q.transact(() => () => 1, { idempotencyKey: "a", request: "fail" }),
     { code: "BAD_OPTION", message: /plain data/ },
   );
   await assert.rejects(take(""), { code: "BAD_OPTION" });

@@ -39,9 +39,12 @@ for (const resource of ["disk", "memory"] as const) {
     const run = (): Promise<boolean> => oncePer(q, "cleaner", 60_000, () => undefined);
     assert.deepEqual([await run(), await run()], [true, false]);
     const files = q.keyspace("files");
-    await q.transact((tx) => tx.in(files).delete("old"), { idempotencyKey: "delete" });
+    await q.transact((tx) => tx.in(files).delete("old"), { idempotencyKey: "delete", request: "old" });
     assert.equal(await files.get("old"), null);
-    assert.equal(await isAccepted(q.transact((tx) => tx.in(files).put("new", "1"), { idempotencyKey: "put" })), false);
+    assert.equal(
+      await isAccepted(q.transact((tx) => tx.in(files).put("new", "1"), { idempotencyKey: "put", request: "new" })),
+      false,
+    );
     assert.equal(await isAccepted(queue.add("", { delayMs: 1_000 })), false);
     assert.equal(await isAccepted(q.kv.put("quorate/runs/large", TEXT.repeat(5))), false);
 

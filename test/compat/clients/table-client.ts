@@ -47,7 +47,8 @@ export class TableClient {
       if (throws) throw Object.assign(new Error("on purpose"), { answers });
       return answers;
     };
-    return this.#q.transact(run, { idempotencyKey: key }).catch((error) => error.answers ?? Promise.reject(error));
+    const options = key === undefined ? {} : { idempotencyKey: key, request: "any parts" };
+    return this.#q.transact(run, options).catch((error) => error.answers ?? Promise.reject(error));
   }
 
   async tenants(name: string) {

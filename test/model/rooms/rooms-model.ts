@@ -155,7 +155,9 @@ export class RoomsModel {
       for (const { room, action } of calls) this.#kind.inTransaction(client, tx, room).act(action);
       return calls[0]!.action.tag;
     };
-    const result = await this.#unlessFailing(calls, () => client.transact(body, { idempotencyKey }));
+    const result = await this.#unlessFailing(calls, () =>
+      client.transact(body, { idempotencyKey, request: "any calls" }),
+    );
     if (calls[0]!.outcome === "failed") return result;
     const winner = attempts.find(([first]) => first!.action.tag === result);
     assert.ok(winner, `a transaction has the result ${result}`);

@@ -139,9 +139,21 @@ export interface Trace {
   end?: { readonly value: unknown } | { readonly thrown: string };
 }
 
+interface Once {
+  readonly idempotencyKey: string;
+  readonly request: number;
+}
+
+const OTHER_REQUEST = {
+  code: "REFUSED",
+  reason:
+    "an earlier transaction with this idempotencyKey was applied with another request. Repeat it unchanged, or use a new key for a new operation",
+};
+
 /** Runs `transact`, whose function has last done `trace`. All that it has read must hold now. */
-export function runTransact(state: State, trace: Trace, idempotencyKey: string | null, real, isSerial: boolean) {
-  if (idempotencyKey !== null && idempotencyKey in state.results) return state.results[idempotencyKey];
+export function runTransact(state: State, trace: Trace, once: Once | null, real, isSerial: boolean) {
+  const first = once === null ? undefined : state.results[once.idempotencyKey];
+  if (first !== undefined) return first.request === once!.request ? first.end : OTHER_REQUEST;
   if (trace.end === undefined) return "a function that has not ended";
   const draft = new Draft(state);
   const outdated = trace.reads.filter(({ part, found }) => !isDeepStrictEqual(found, plainOf(draft.read(part))));
@@ -153,7 +165,7 @@ export function runTransact(state: State, trace: Trace, idempotencyKey: string |
   });
   if (failures.length > 0) return errorOf(chooseFailure(failures, real, isSerial));
   draft.commit();
-  if (idempotencyKey !== null) state.results[idempotencyKey] = trace.end;
+  if (once !== null) state.results[once.idempotencyKey] = { request: once.request, end: trace.end };
   return trace.end;
 }
 

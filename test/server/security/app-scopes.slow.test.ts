@@ -55,7 +55,8 @@ function prepare(t: TestContext, earlier: readonly object[] = []) {
   };
 }
 
-const once = (q, idempotencyKey, result) => q.transact(() => result, { idempotencyKey, timeoutMs: limitMs(60_000) });
+const once = (q, idempotencyKey, result) =>
+  q.transact(() => result, { idempotencyKey, request: "r", timeoutMs: limitMs(60_000) });
 const appOf = (token) => token.split(".")[1];
 
 test("two applications share neither idempotency keys nor schedules, and a rotated token finds its keys", async (t) => {

@@ -19,6 +19,7 @@ function webhooks(hasBug) {
           try {
             await q.transact((tx) => void tx.room(wallets).at("ann").deposit(payment), {
               idempotencyKey,
+              request: ["deposit", payment],
               timeoutMs: 2_000,
             });
             await latency();

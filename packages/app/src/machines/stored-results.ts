@@ -131,7 +131,7 @@ function checksumOf(value: unknown): string {
 }
 
 /** A repeated request may have its fields in another order. */
-function withSortedFields(value: unknown): unknown {
+export function withSortedFields(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withSortedFields);
   if (!isPlainObject(value)) return value;
   const fields = Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1));

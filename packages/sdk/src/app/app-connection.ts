@@ -12,7 +12,7 @@ import type { Transact, TransactionRun } from "../transactions/transact.ts";
 import { onceKeyspacesOf, scheduleLocksOf } from "./app-scope.ts";
 import type { ClientScope } from "./client-scope.ts";
 import { storedKeyOf, USABLE_KEY } from "./idempotency-key.ts";
-import { runOnce } from "./once.ts";
+import { onceOf, runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
 import { explainRoomError } from "./room-errors.ts";
 import { type AllRooms, connectRooms, deferredRoom, roomsClient } from "./rooms.ts";
@@ -31,6 +31,7 @@ const TRANSACT_ARGUMENTS = {
   options: argument.options({
     ...CALL_OPTIONS,
     idempotencyKey: (key) => (storedKeyOf(key) === null ? USABLE_KEY : ""),
+    request: argument.anything,
   }),
 };
 
@@ -64,14 +65,15 @@ export function appMethods(
     },
     async transact(run, options = {}) {
       argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
-      const key = options.idempotencyKey === undefined ? undefined : storedKeyOf(options.idempotencyKey)!;
+      const once = onceOf(options);
       let limits = callOptionsOf(options);
-      if (key !== undefined && scope.current === null) limits = await awaitScope(connection(), scope, limits);
+      if (once !== null && scope.current === null) limits = await awaitScope(connection(), scope, limits);
       const runAll = (each: TransactionRun, numberings: Numberings): ReturnType<typeof run> => {
-        const runFunction = (): ReturnType<typeof run> => run(transactionOf(parts, each, limits, numberings, key));
-        if (key === undefined) return runFunction();
+        const runFunction = (): ReturnType<typeof run> =>
+          run(transactionOf(parts, each, limits, numberings, once?.key));
+        if (once === null) return runFunction();
         const places = onceKeyspacesOf(scope.current!).map((name) => each.in(connection().keyspace(name)));
-        return runOnce(places, key, runFunction);
+        return runOnce(places, once, runFunction);
       };
       const result = withNumbering((numberings) =>
         withPreparation(() => transact((each) => runAll(each, numberings), limits)),

@@ -4,7 +4,7 @@
  * Invariants:
  * - That text is stored with each result, so none of these encodings may change.
  * - A text that the nodes accept stands for itself, and a number for its digits. Any other key is hashed.
- * - A text that looks like a hash is hashed too, so it cannot collide with the key behind that hash.
+ * - A text that looks like a hash, or like the key of a request, is hashed too, so it cannot collide with those.
  */
 import { IDEMPOTENCY_KEY_LENGTH_MAX } from "@quorate/app";
 import { argument } from "@quorate/base";
@@ -12,6 +12,7 @@ import { hashText } from "../hash-text.ts";
 
 const HASH_PREFIX = "\0quorate.sha256:";
 const HASH_LENGTH = HASH_PREFIX.length + 64;
+const REQUEST_SUFFIX = "\0quorate.request";
 /** Also ends the descent into a cyclic value. */
 const DEPTH_MAX = 16;
 const storable = argument.text(1, IDEMPOTENCY_KEY_LENGTH_MAX);
@@ -21,15 +22,20 @@ export const USABLE_KEY = "a string that is not empty and identifies the request
 /** Returns null if `given` cannot identify a request. Obeying `""` or `NaN` would merge all requests that lack an id. */
 export function storedKeyOf(given: unknown): string | null {
   const key = typeof given === "bigint" || Number.isFinite(given) ? (given as number).toString() : given;
-  if (typeof key === "string" && storable(key) === "" && !looksHashed(key)) return key;
+  if (typeof key === "string" && storable(key) === "" && !isReserved(key)) return key;
   if (key === null || typeof key === "boolean") return null;
   const text = spell(key, 0);
   if (text === null || ['""', "[]", "{}", "bytes()"].includes(text)) return null;
   return HASH_PREFIX + hashText(text);
 }
 
-function looksHashed(key: string): boolean {
-  return key.length === HASH_LENGTH && key.startsWith(HASH_PREFIX);
+/** Returns the key of the request's digest. It sorts next to `storedKey`, so both are usually in one group. */
+export function requestKeyOf(storedKey: string): string {
+  return storedKey + REQUEST_SUFFIX;
+}
+
+function isReserved(key: string): boolean {
+  return (key.length === HASH_LENGTH && key.startsWith(HASH_PREFIX)) || key.endsWith(REQUEST_SUFFIX);
 }
 
 /**

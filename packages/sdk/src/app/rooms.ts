@@ -159,7 +159,7 @@ function explainOldGroup(error: unknown, room: string): unknown {
   if (error.outcome !== "not-applied" || error.request === null) return error;
   const message =
     `A call to ${nameRoom(room)} with an idempotencyKey needs a version that is not in force yet. ` +
-    "Complete the upgrade (see: quorate upgrade status), or call the room within q.transact(run, { idempotencyKey }).";
+    "Complete the upgrade (see: quorate upgrade status), or call the room within q.transact(run, { idempotencyKey, request }).";
   return new QuorateError("NOT_ACTIVE", "not-applied", message, error.detail, error.request, error);
 }
 

@@ -24,8 +24,14 @@ export interface Transaction {
 /** Options of `transact`. */
 export interface TransactOptions extends CallOptions {
   /**
-   * Not empty, of any length. The result is stored with the transaction for 24 hours. A transaction with the same key
-   * returns that result, and runs nothing. An error is not stored. A key from a user's request must include that user.
+   * Not empty, of any length. It needs `request`. The result is stored with the transaction for 24 hours. A transaction
+   * with the same key and request returns that result, and runs nothing. An error is not stored. A key that a user has
+   * sent must include that user.
    */
   readonly idempotencyKey?: string | undefined;
+  /**
+   * Plain data that names the operation and its arguments, such as `["refund", orderId, cents]`. If the
+   * `idempotencyKey` was used for another request, `transact` throws `REFUSED`. The order of fields does not matter.
+   */
+  readonly request?: unknown;
 }

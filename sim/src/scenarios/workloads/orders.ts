@@ -51,7 +51,7 @@ export class Orders {
           tx.queue(orders).add(next);
           return next;
         },
-        { ...options, idempotencyKey: `order ${request}` },
+        { ...options, idempotencyKey: `order ${request}`, request: "place an order" },
       ),
     );
     if (number === undefined) return false;
