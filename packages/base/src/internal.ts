@@ -162,7 +162,6 @@ export { showBytes, showDuration, showTable } from "./text/show.ts";
 export { isDatePrototype, prepareNumber, SpecialValue } from "./value/special-value.ts";
 export { ignoreRejectionsIn } from "./value/stray-promises.ts";
 export { unifyNans } from "./value/unify-nans.ts";
-export { guardHandle, keyOptionsOf } from "./handle-key.ts";
 export { asWrite, idempotencyKeyIn, refuseIdempotencyKey } from "./idempotency-option.ts";
 export { isFirstWarning, warn, warnOfIgnored } from "./warn.ts";
 export { xxh32 } from "./xxh32.ts";

@@ -1,4 +1,4 @@
-import { guardHandle, refuseIdempotencyKey, warn } from "@quorate/base";
+import { argument, warn } from "@quorate/base";
 import { createHostedClient, keyedInteger, routerOf } from "@quorate/client";
 import { keyspaceClient, kv, LogSender, RecordSender, tenantsClient } from "@quorate/kv";
 import { lock } from "@quorate/lock";
@@ -20,6 +20,15 @@ import { logAndStoreMethods } from "./stores/store-methods.ts";
 import { createAtomic } from "./transactions/atomic.ts";
 import { Lobby } from "./transactions/lobby.ts";
 import { transact } from "./transactions/transact.ts";
+
+/** The clients check the values. */
+const HANDLE_ARGUMENTS = {
+  keyspace: { name: argument.anything },
+  tenants: { name: argument.anything },
+  machine: { definition: argument.anything },
+  keyed: { definition: argument.anything },
+  atomic: null,
+};
 
 /** Creates the client that `connect` returns, both in Node and in browsers. */
 export function connectFrom(platform: Platform, options: ConnectArgument, surplus: readonly unknown[] = []): Quorate {
@@ -68,16 +77,20 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
     lock: lock(client, clock, { owner }),
     client,
     owner,
-    keyspace: (name, more?: unknown) => guardHandle("q.keyspace", keyspaceClient(keyspaces, name), more),
-    tenants: (name, more?: unknown) => guardHandle("q.tenants", tenantsClient(keyspaces, name), more),
+    ...argument.withCheckedArguments<Pick<Quorate, keyof typeof HANDLE_ARGUMENTS>>(
+      "q",
+      {
+        keyspace: (name) => keyspaceClient(keyspaces, name),
+        tenants: (name) => tenantsClient(keyspaces, name),
+        machine: (definition) => machineClient(client, definition),
+        keyed: (definition) => keyedClient(client, definition),
+        atomic: () => createAtomic(transactions),
+      },
+      HANDLE_ARGUMENTS,
+      "throws",
+    ),
     keyspaces: (callOptions) => listKeyspaces(client, clock, callOptions),
-    machine: (definition, more?: unknown) => guardHandle("q.machine", machineClient(client, definition), more),
-    keyed: (definition, more?: unknown) => guardHandle("q.keyed", keyedClient(client, definition), more),
     actor: (definition, actorOptions) => actorClient({ client, kv: store }, definition, actorOptions),
-    atomic(more?: unknown) {
-      refuseIdempotencyKey("q.atomic", more);
-      return createAtomic(transactions);
-    },
     close: () => client.close(),
     [Symbol.asyncDispose]: () => client.close(),
   };

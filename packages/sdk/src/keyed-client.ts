@@ -1,4 +1,4 @@
-import { argument, guardHandle } from "@quorate/base";
+import { argument } from "@quorate/base";
 import { type Client, type KeyLocation, type RangeRouter, routerOf } from "@quorate/client";
 import {
   CALL_OPTIONS,
@@ -31,6 +31,8 @@ import { type Listing, listRooms } from "./room-pages.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 import { misuse } from "./transactions/arguments.ts";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
+
+const AT_ARGUMENTS = { key: argument.anything };
 
 /** Typed client of the state machine of one key. */
 export interface KeyClient<State, Command, Result, Query, Answer> extends Transactional<
@@ -157,7 +159,8 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
   }
   const getRouter = (): RangeRouter => routerOf({ groups });
   const client: KeyedClient<State, Command, Result, Query, Answer> = {
-    at(key, surplus?: unknown) {
+    at(key) {
+      argument.checkArguments("keyed.at", AT_ARGUMENTS, arguments);
       const caller = groups.callerOf(name, key, { endsWithClient });
       // Most handles make one call, or are a part of a transaction.
       let [forCalls, forReads]: (MachineClient<Shape> | undefined)[] = [];
@@ -183,7 +186,7 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
         [WATCH_QUERY]: (query, options) => watchRoomQuery(caller, definition, key, query as Query, options),
         location: (options) => groups.locate(name, key, options),
       };
-      return guardHandle("keyed.at", handle, surplus);
+      return handle;
     },
     async *keys(options = {}) {
       for await (const [key] of list("keys", options)) yield key;

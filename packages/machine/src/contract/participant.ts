@@ -16,7 +16,6 @@ export interface PlannedCommand<Result> {
   readonly expected?: Uint8Array;
   /** Whether the command changes nothing. */
   readonly onlyReads?: boolean;
-  readonly onlyDeletes?: boolean;
   /** Set for an append to a log, which must run in one piece, and preferably at the coordinator (log rule 21). */
   readonly shared?: {
     /** Whether the transaction should run again without shared commands, after it has failed with `error`. */

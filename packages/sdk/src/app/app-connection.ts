@@ -1,6 +1,6 @@
 /** The methods of a connection for the definitions of an application. */
 import { type AnyRoom, keyOfRoom, type QueueDefinition, type RoomDefinition, type TableDefinition } from "@quorate/app";
-import { argument, guardHandle, idempotencyKeyIn, keyOptionsOf } from "@quorate/base";
+import { argument } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
 import { type RecordSender, TABLE_KEYSPACES, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -16,7 +16,7 @@ import { onceOf, runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
 import { explainRoomError } from "./room-errors.ts";
 import { type AllRooms, connectRooms, deferredRoom, roomsClient } from "./rooms.ts";
-import { deferredTable, tableClient, warnOfOptions } from "./tables/clients.ts";
+import { deferredTable, tableClient } from "./tables/clients.ts";
 import { type Numberings, withNumbering } from "./tables/numbers.ts";
 import type { Preparations } from "./tables/preparations.ts";
 import type { AnyTable } from "./tables/tenant.ts";
@@ -26,6 +26,11 @@ import type { Transaction } from "./transaction.ts";
 type Definition =
   RoomDefinition<unknown, unknown, unknown> | TableDefinition<unknown, unknown, unknown> | QueueDefinition<unknown>;
 
+// `requireKind`, and the handles themselves, check these values.
+const DEFINITION_ARGUMENTS = { definition: argument.anything };
+const IN_ARGUMENTS = { target: argument.anything };
+const TENANT_ARGUMENTS = { tenant: argument.anything };
+const ID_ARGUMENTS = { id: argument.anything };
 const TRANSACT_ARGUMENTS = {
   run: argument.callback,
   options: argument.options({
@@ -48,29 +53,30 @@ export function appMethods(
     connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
   const parts = { connection, rooms, tenantsOf, sender, preparations, transact };
   return {
-    room: (room, surplus?: unknown) =>
-      guardHandle("q.room", roomsClient(rooms(), requireKind("room", room)), surplus) as never,
-    table: (table, surplus?: unknown) =>
-      guardHandle(
-        "q.table",
-        tableClient({ table, sender, preparations, transact }, tenantsOf(table)),
-        surplus,
-      ) as never,
-    queue: (queue, surplus?: unknown) =>
-      guardHandle("q.queue", queueClient(connection(), requireKind("queue", queue)), surplus),
+    room(room) {
+      argument.checkArguments("q.room", DEFINITION_ARGUMENTS, arguments);
+      return roomsClient(rooms(), requireKind("room", room)) as never;
+    },
+    table(table) {
+      argument.checkArguments("q.table", DEFINITION_ARGUMENTS, arguments);
+      return tableClient({ table, sender, preparations, transact }, tenantsOf(table)) as never;
+    },
+    queue(queue) {
+      argument.checkArguments("q.queue", DEFINITION_ARGUMENTS, arguments);
+      return queueClient(connection(), requireKind("queue", queue));
+    },
     async schedule(name, options, run, ...more: readonly unknown[]) {
-      if (more.length > 0)
+      if (more.some((each) => each !== undefined))
         throw misuse("schedule takes its options before its function, as in { cron, timeZone, signal }.");
       return schedule(connection(), () => scheduleLocksOf(scope.current!), name, options, run);
     },
     async transact(run, options = {}) {
-      argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
+      argument.checkArguments("transact", TRANSACT_ARGUMENTS, arguments);
       const once = onceOf(options);
       let limits = callOptionsOf(options);
       if (once !== null && scope.current === null) limits = await awaitScope(connection(), scope, limits);
       const runAll = (each: TransactionRun, numberings: Numberings): ReturnType<typeof run> => {
-        const runFunction = (): ReturnType<typeof run> =>
-          run(transactionOf(parts, each, limits, numberings, once?.key));
+        const runFunction = (): ReturnType<typeof run> => run(transactionOf(parts, each, limits, numberings));
         if (once === null) return runFunction();
         const places = onceKeyspacesOf(scope.current!).map((name) => each.in(connection().keyspace(name)));
         return runOnce(places, once, runFunction);
@@ -97,52 +103,44 @@ function transactionOf(
   run: TransactionRun,
   options: CallOptions,
   numberings: Numberings,
-  ownKey: string | undefined,
 ): Transaction {
   return {
-    in(target, surplus?: unknown) {
-      const unobeyed = unlessObeyed(surplus, ownKey) ?? unlessObeyed(keyOptionsOf(target), ownKey);
-      return guardHandle("tx.in", run.in(target), unobeyed, "throws");
+    in(target) {
+      argument.checkArguments("tx.in", IN_ARGUMENTS, arguments);
+      return run.in(target);
     },
-    room: (room, surplus?: unknown) =>
-      guardHandle("tx.room", deferredRooms(requireKind("room", room), rooms, run, ownKey), surplus) as never,
-    table(table, tableSurplus?: unknown) {
+    room(room) {
+      argument.checkArguments("tx.room", DEFINITION_ARGUMENTS, arguments);
+      return deferredRooms(requireKind("room", room), rooms, run) as never;
+    },
+    table(table) {
+      argument.checkArguments("tx.table", DEFINITION_ARGUMENTS, arguments);
       const tenants = tenantsOf(table);
-      const handle = {
-        at(name: string, surplus?: unknown) {
-          warnOfOptions("at", surplus);
-          return deferredTable(
-            { table, keyspace: tenants.at(name), sender, preparations, transact, options },
-            run,
-            numberings,
-            unlessObeyed(surplus, ownKey),
-          ) as never;
+      return {
+        at(name) {
+          argument.checkArguments("tx.table.at", TENANT_ARGUMENTS, arguments);
+          const tenant = { table, keyspace: tenants.at(name), sender, preparations, transact, options };
+          return deferredTable(tenant, run, numberings, undefined) as never;
         },
       };
-      return guardHandle("tx.table", handle, unlessObeyed(tableSurplus, ownKey));
     },
-    queue(queue, surplus?: unknown) {
-      const handle = deferredQueue(requireKind("queue", queue), partsOf(connection()).newId, (key, command) =>
+    queue(queue) {
+      argument.checkArguments("tx.queue", DEFINITION_ARGUMENTS, arguments);
+      return deferredQueue(requireKind("queue", queue), partsOf(connection()).newId, (key, command) =>
         run.in(rooms().at(key)).call(command),
       );
-      return guardHandle("tx.queue", handle, unlessObeyed(surplus, ownKey), "throws");
     },
   };
 }
 
-function deferredRooms(room: AnyRoom, rooms: () => AllRooms, run: TransactionRun, ownKey: string | undefined): object {
+function deferredRooms(room: AnyRoom, rooms: () => AllRooms, run: TransactionRun): object {
   return {
-    at(id: string, surplus?: unknown) {
+    at(id: string) {
+      argument.checkArguments("tx.room.at", ID_ARGUMENTS, arguments);
       const key = keyOfRoom(room.name, id);
-      return deferredRoom(room, key, run.in(rooms().at(key)), unlessObeyed(surplus, ownKey));
+      return deferredRoom(room, key, run.in(rooms().at(key)));
     },
   };
-}
-
-/** A program may pass the options of `transact` to `at` too. The transaction then obeys their key. */
-function unlessObeyed(atOptions: unknown, ownKey: string | undefined): unknown {
-  const given = idempotencyKeyIn(atOptions);
-  return given === undefined || storedKeyOf(given) === ownKey ? undefined : atOptions;
 }
 
 /** Connects, so that the scope is known. Returns `options` with the remaining time. */

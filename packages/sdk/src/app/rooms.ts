@@ -11,7 +11,7 @@ import {
   keyOfRoom,
   nameRoom,
 } from "@quorate/app";
-import { argument, idempotencyKeyIn, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import { argument, idempotencyKeyIn, QuorateError } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import {
   CALL_OPTIONS,
@@ -163,12 +163,10 @@ function explainOldGroup(error: unknown, room: string): unknown {
   return new QuorateError("NOT_ACTIVE", "not-applied", message, error.detail, error.request, error);
 }
 
-/** @param atOptions - the second argument of `at`. */
 export function deferredRoom(
   room: AnyRoom,
   key: string,
   view: RoomInTransaction<AppCall, AppQuery, AppAnswer>,
-  atOptions: unknown,
 ): DeferredRoom<unknown, unknown, unknown> {
   const ask = (query: AppQuery): Promise<unknown> =>
     view.read(query).then(
@@ -177,8 +175,6 @@ export function deferredRoom(
     );
   const handle = addCalls({ read: () => ask(null) }, room.queries, (name, input) => ask([name, input]));
   return addCalls(handle, room.methods, (name, input) => {
-    // Skipping only this call would repeat the other writes of the transaction.
-    refuseIdempotencyKey("tx.room.at", atOptions);
     try {
       view.call([name, input, 0]);
     } catch (error) {

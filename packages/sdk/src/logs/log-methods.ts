@@ -1,5 +1,5 @@
 /** `q.log`: the public object, which checks its arguments. */
-import { argument, asWrite, guardHandle, Knob, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import { argument, asWrite, Knob, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { CALL_OPTIONS, callOptionsOf, PARTICIPANT } from "@quorate/machine";
 import { storedKeyOf, USABLE_KEY } from "../app/idempotency-key.ts";
@@ -67,14 +67,10 @@ export function cacheAppenders(): AppenderOf {
 
 export function logMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Quorate, "log"> {
   return {
-    log<Value>(name: string, surplus?: unknown) {
-      argument.checkArguments("log", { name: LOG_NAME_RULE }, [name]);
+    log<Value>(name: string) {
+      argument.checkArguments("log", { name: LOG_NAME_RULE }, arguments);
       const log = new StoredLog(connection, name);
-      const created = guardHandle(
-        "q.log",
-        createLog<Value>(log, () => appenderOf(log)),
-        surplus,
-      );
+      const created = createLog<Value>(log, () => appenderOf(log));
       storedLogs.set(created, log);
       return created;
     },

@@ -1,4 +1,4 @@
-import { argument, asWrite, errorAfterWorkBegan, findJsonLoss, guardHandle, QuorateError, warn } from "@quorate/base";
+import { argument, asWrite, errorAfterWorkBegan, findJsonLoss, QuorateError, warn } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
 import { type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -8,7 +8,7 @@ import type { JobHandler, WorkOptions } from "./job.ts";
 import { dueMark } from "./job-index.ts";
 import { JobKeys, jobName } from "./job-keys.ts";
 import { type JobRunner, JobWorker } from "./job-worker.ts";
-import { NAME_RULE } from "./name-rule.ts";
+import { NAME_RULE, QUORATE_RULE } from "./name-rule.ts";
 import { retryRecord, scanPresent } from "./queue-admin.ts";
 import { replaceJob } from "./replace-job.ts";
 import { toolsOf } from "./tools.ts";
@@ -69,8 +69,8 @@ export interface JobQueue<T> {
  * ```
  */
 export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
-  argument.checkArguments("jobQueue", { name: NAME_RULE }, [name]);
-  const queue = guardHandle<JobQueue<T>>("jobQueue", new KvJobQueue<T>(quorate, name), arguments[2]);
+  argument.checkArguments("jobQueue", { quorate: QUORATE_RULE, name: NAME_RULE }, arguments);
+  const queue: JobQueue<T> = new KvJobQueue<T>(quorate, name);
   return argument.withCheckedArguments("jobQueue", queue, {
     add: asWrite({
       data: argument.anything,

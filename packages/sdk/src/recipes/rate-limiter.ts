@@ -1,8 +1,8 @@
-import { argument, asWrite, guardHandle, onAbort, QuorateError, sharedInRelease } from "@quorate/base";
+import { argument, asWrite, onAbort, QuorateError, sharedInRelease } from "@quorate/base";
 import type { Kv } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { pauseAfter } from "./holding.ts";
-import { NAME_RULE } from "./name-rule.ts";
+import { NAME_RULE, QUORATE_RULE } from "./name-rule.ts";
 import { RateGrants } from "./rate-grants.ts";
 import { toolsOf } from "./tools.ts";
 
@@ -57,9 +57,9 @@ const queuesByKv = /* @__PURE__ */ sharedInRelease("rateLimiterQueues", new Weak
  */
 export function rateLimiter(quorate: Quorate, name: string, limit: RateLimit): RateLimiter {
   const fields = { limit: argument.wholeNumber(1, 1_000), periodMs: argument.wholeNumber(1) };
-  argument.checkArguments("rateLimiter", { name: NAME_RULE, limit: argument.knownFields(fields) }, [name, limit]);
-  const limiter = guardHandle("rateLimiter", new KvRateLimiter(quorate, name, limit), limit);
-  return guardHandle("rateLimiter", limiter, arguments[3]);
+  const signature = { quorate: QUORATE_RULE, name: NAME_RULE, limit: argument.knownFields(fields) };
+  argument.checkArguments("rateLimiter", signature, arguments);
+  return new KvRateLimiter(quorate, name, limit);
 }
 
 const TRY_ARGUMENTS = asWrite({});

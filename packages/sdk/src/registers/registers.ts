@@ -1,5 +1,5 @@
 /** The functions that users call to get registers, with the checks of their arguments. */
-import { argument, asWrite, guardHandle } from "@quorate/base";
+import { argument, asWrite } from "@quorate/base";
 import { KV_LIMITS } from "@quorate/kv";
 import { CONNECTION_RULE } from "../connection-parts.ts";
 import { NAME_RULE } from "../recipes/name-rule.ts";
@@ -46,7 +46,7 @@ export function registers(options: RegistersOptions): Registers {
   const stores = argument.listOf(CONNECTION_RULE, 1, STORES_MAX);
   const quorum = checkOptions("registers", options, stores, () => options.stores.length);
   const byPlace = new Map(options.stores.map((store, index) => [`${index + 1}`, store]));
-  const handle = guardHandle("registers", new QuorumRegisters(options.name, byPlace, options, false), options);
+  const handle = new QuorumRegisters(options.name, byPlace, options, false);
   return argument.withCheckedArguments<Registers>("registers", handle, signaturesOf(options.name, quorum));
 }
 
@@ -82,7 +82,7 @@ export function ringRegisters(options: RingRegistersOptions): RingRegisters {
   const change: argument.ArgumentRule = (value) =>
     changeFields(value) ||
     (isConsistent(value as ChangeStoresOptions) ? "" : "a change that does not add and remove the same store");
-  const handle = guardHandle("ringRegisters", new QuorumRegisters(options.name, stores, options, true), options);
+  const handle = new QuorumRegisters(options.name, stores, options, true);
   return argument.withCheckedArguments<RingRegisters>("ringRegisters", handle, {
     ...signaturesOf(options.name, quorum),
     changeStores: asWrite({ options: change }),

@@ -1,16 +1,20 @@
-import { argument, QuorateError, type Signature } from "@quorate/base";
+import { argument, asWrite, QuorateError, type Signature } from "@quorate/base";
 import { PARTICIPANT, type Participant, type Transactional } from "@quorate/machine";
 import type { TransactionContext } from "./contest.ts";
 
-const { abortSignal, duration, options } = argument;
+const { abortSignal, anything, duration, options } = argument;
 const callOptions = options({ timeoutMs: duration, signal: abortSignal });
 
 function primitive(value: unknown): string {
   return value === null || !["object", "function", "symbol"].includes(typeof value) ? "" : "a primitive value";
 }
 
-export const CALL_ARGUMENTS: Signature = { options: options({ expect: primitive }) };
-export const COMMIT_ARGUMENTS: Signature = { options: callOptions };
+export const CALL_ARGUMENTS: Signature = asWrite({
+  room: anything,
+  command: anything,
+  options: options({ expect: primitive }),
+});
+export const COMMIT_ARGUMENTS: Signature = asWrite({ options: callOptions });
 
 export function participantOf<Command, Result, View, Condition>(
   { connection }: Pick<TransactionContext, "connection">,

@@ -1,4 +1,4 @@
-import { argument, encodeWithMaps, keyOptionsOf, refuseIdempotencyKey, type Uninferred } from "@quorate/base";
+import { argument, encodeWithMaps, type Uninferred } from "@quorate/base";
 import {
   type CallOptions,
   mayPass,
@@ -97,14 +97,11 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
     added: readonly Command[],
   ): PlannedCommand<unknown>[] => {
     const participant = participantOf(context, `atomic.${method}`, target);
-    const planned = added.map((command) => participant.plan(command));
-    guardTarget(`the target of atomic.${method}`, target, planned);
-    return planned;
+    return added.map((command) => participant.plan(command));
   };
   const atomic: Atomic = {
     call(room: Transactional<unknown, unknown, unknown>, command: unknown, options?: { readonly expect?: unknown }) {
-      refuseIdempotencyKey("atomic.call", options);
-      argument.checkArguments("atomic.call", CALL_ARGUMENTS, [options]);
+      argument.checkArguments("atomic.call", CALL_ARGUMENTS, arguments);
       const expected = options?.expect === undefined ? {} : { expected: encodeWithMaps(options.expect) };
       return add(commands, [{ ...plan("call", room, [command])[0]!, ...expected }]);
     },
@@ -120,8 +117,7 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
     do: (keyspace, ...operations) => add(commands, plan("do", keyspace, operations)),
     otherwise: (target, ...operations) => add(otherwise, plan("otherwise", target, operations)),
     async commit(options = {}) {
-      refuseIdempotencyKey("atomic.commit", options);
-      argument.checkArguments("atomic.commit", COMMIT_ARGUMENTS, [options]);
+      argument.checkArguments("atomic.commit", COMMIT_ARGUMENTS, arguments);
       requireFewParts(conditions.length + commands.length + otherwise.length);
       if (otherwise.length > 0 && conditions.length === 0) throw misuse("atomic.commit: otherwise needs a condition.");
       if (conditions.length + commands.length === 0) return { succeeded: true, results: [] };
@@ -131,16 +127,6 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
     },
   };
   return atomic;
-}
-
-/** If `target` was given an idempotency key, a write fails and a delete warns, as with the target's own methods. */
-function guardTarget(what: string, target: object, planned: readonly PlannedCommand<unknown>[]): void {
-  const options = keyOptionsOf(target);
-  if (options === undefined) return;
-  for (const { onlyReads = false, onlyDeletes = false } of planned) {
-    if (onlyDeletes) argument.checkArguments(what, {}, [options]);
-    else if (!onlyReads) refuseIdempotencyKey(what, options);
-  }
 }
 
 async function commitPlan(

@@ -1,4 +1,4 @@
-import { argument, guardHandle, QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 import {
   CALL_OPTIONS,
   type CallOptions,
@@ -74,9 +74,9 @@ export function tenantsClient(router: KeyspaceRouter, name: string): Tenants {
   argument.checkArguments("tenants", NAME_ARGUMENTS, [name]);
   return {
     name,
-    at(tenant, surplus?: unknown) {
-      argument.checkArguments("tenants.at", TENANT_ARGUMENTS, [tenant]);
-      return guardHandle("tenants.at", findKeyspace(router, name, tenant), surplus);
+    at(tenant) {
+      argument.checkArguments("tenants.at", TENANT_ARGUMENTS, arguments);
+      return findKeyspace(router, name, tenant);
     },
     list(options = {}) {
       argument.checkArguments("tenants.list", LIST_ARGUMENTS, [options]);

@@ -47,7 +47,6 @@ export function createParticipant(
       address: KEYSPACE_MACHINE,
       span,
       onlyReads: command.kind === "range",
-      onlyDeletes: command.kind === "delete",
       encode: (piece) => keyspaceCodecs.command.encode(cutOperation(command, piece)),
       decode: (results) => toOperationResult(scope.result(joinResults(command, results.map(decodeDone)))),
     };
