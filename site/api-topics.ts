@@ -103,7 +103,12 @@ const MAIN_TOPICS: readonly Omit<Topic, "entryPoint">[] = [
     guide: "guide/transactions.md",
     names: ["Transaction", "TransactOptions", "Atomic"],
   },
-  { page: "tables", title: "Tables", guide: "guide/tables.md", names: ["table", "Table", "TableHandle"] },
+  {
+    page: "tables",
+    title: "Tables",
+    guide: "guide/tables.md",
+    names: ["table", "Table", "TableHandle", "range", "MISSING"],
+  },
   {
     page: "actors",
     title: "Actors",

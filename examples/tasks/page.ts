@@ -1,5 +1,5 @@
 // The script of page.html. server.ts bundles it.
-import { connect, type QuorateError } from "quorate";
+import { connect, type QuorateError, range } from "quorate";
 import { type Task, tasks } from "./app.ts";
 
 declare const ENDPOINTS: string;
@@ -35,7 +35,8 @@ function draw(task: Task): HTMLElement {
 }
 
 async function follow(status: Task["status"], signal: AbortSignal): Promise<void> {
-  const query = team.query("byDue", { board: board.value, status, due: { lte: until.valueAsDate ?? undefined } });
+  const [column, lastDay] = [{ board: board.value, status }, until.valueAsDate];
+  const query = team.query("byDue", lastDay === null ? column : { ...column, due: range({ lte: lastDay }) });
   for await (const { records, next } of query.watch({ limit: 50, signal })) {
     byId(status).replaceChildren(...records.map(draw));
     byId(`${status}-count`).textContent = `${records.length}${next === "" ? "" : "+"}`;

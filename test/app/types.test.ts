@@ -1,7 +1,7 @@
 /** The compiler checks this file (tsconfig.tools.json). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Quorate, room, table, typed } from "quorate";
+import { MISSING, type Quorate, range, room, table, typed } from "quorate";
 import * as v from "valibot";
 
 const items = table({
@@ -68,13 +68,13 @@ export async function useTable(q: Quorate, now: Date, status: Task["status"], un
   own.query("byDue");
   own.query("byDue", {});
   own.query("byDue", { status });
-  own.query("byDue", { status, due: { gte: now, lt: until } });
-  own.query("byDue", { status, due: null, owner: { gt: "a" } });
-  own.query("byDue", { status, due: now, owner: null });
+  own.query("byDue", { status, due: range({ gte: now, lt: now }) });
+  own.query("byDue", { status, due: MISSING, owner: range({ gt: "a" }) });
+  own.query("byDue", { status, due: now, owner: MISSING });
   own.query("bySlug", { slug: "a" }).watch({ limit: 1 });
-  q.table(checked).at("t").query("bySize", { size: null });
+  q.table(checked).at("t").query("bySize", { size: MISSING });
   await own.find("slug", "a");
-  await own.update(1, { status: "done", due: undefined, owner: null });
+  await own.update(1, { status: "done", due: MISSING, owner: null });
   // @ts-expect-error there is no such index
   own.query("byStatus");
   // @ts-expect-error a query takes the name of an index, not its field
@@ -90,23 +90,27 @@ export async function useTable(q: Quorate, now: Date, status: Task["status"], un
   // @ts-expect-error the index lacks this field
   own.query("bySlug", { slug: "a", status });
   // @ts-expect-error no field can follow bounds
-  own.query("byDue", { status, due: { lt: now }, owner: "a" });
+  own.query("byDue", { status, due: range({ lt: now }), owner: "a" });
   // @ts-expect-error the bound must be a date
-  own.query("byDue", { status, due: { lt: 5 } });
+  own.query("byDue", { status, due: range({ lt: 5 }) });
   // @ts-expect-error there is no such bound
-  own.query("byDue", { status, due: { before: now } });
+  own.query("byDue", { status, due: range({ before: now }) });
   // @ts-expect-error each record has a slug
-  own.query("bySlug", { slug: null });
+  own.query("bySlug", { slug: MISSING });
+  // @ts-expect-error bounds need range
+  own.query("byDue", { status, due: { lt: now } });
+  // @ts-expect-error absence needs MISSING
+  own.query("byDue", { status, due: now, owner: null });
   // @ts-expect-error undefined is no value
   own.query("byDue", { status, due: until });
   // @ts-expect-error the key is a number
-  own.all({ gte: "1" });
+  own.all(range({ gte: "1" }));
   // @ts-expect-error there is no such field
   await own.update(1, { state: "done" });
   // @ts-expect-error there is no such status
   await own.update(1, { status: "closed" });
   // @ts-expect-error a required field cannot be removed
-  await own.update(1, { slug: undefined });
+  await own.update(1, { slug: MISSING });
   // @ts-expect-error fields are missing
   await own.insert({ id: 1 });
   await q.transact((tx) => {

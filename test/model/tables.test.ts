@@ -25,7 +25,7 @@ import {
   UNIQUE_SINCE,
   WHOLE_PLACE,
 } from "./tables/commands.ts";
-import { collect, outcomeOf, perform, refusalOf } from "./tables/perform.ts";
+import { collect, outcomeOf, perform, refusalOf, select } from "./tables/perform.ts";
 import { commit, emptyTenant, read, type Tenant, viewOf } from "./tables/plain-tenant.ts";
 
 interface State {
@@ -97,7 +97,7 @@ class TablesModel {
       const outcome = await this.#history.call(
         `release ${release}: ${place} ${show(operation)}`,
         () => outcomeOf(send(operation)),
-        ({ tenants }, real) => commit(tenants, release, [[place, operation]], real),
+        ({ tenants }, real) => commit(tenants, release, [[place, operation]], real, "alone"),
       );
       // A client reads the record and the layout at once, and either may refuse one that is outdated.
       return "error" in outcome && isOutdated(place, release) ? { error: "any" } : outcome;
@@ -123,7 +123,7 @@ class TablesModel {
       };
       const effect = (state: State, real) => {
         if (state.stamps.has(key)) return { answers: real?.answers, stamp: state.stamps.get(key) };
-        const outcome = commit(state.tenants, release, parts, real, throws);
+        const outcome = commit(state.tenants, release, parts, real, throws ? "throws" : "commits");
         if ("error" in outcome) return outcome;
         if (key !== undefined && !throws) state.stamps.set(key, stamp);
         return { stamp, ...outcome };
@@ -198,7 +198,7 @@ class TablesModel {
     return this.#during(async ({ marks }) => {
       marks.add("indexes");
       const handle = this.#handleOf(caller, NAMED_SINCE, MAIN_PLACE);
-      const query = handle[selection[0]](...selection.slice(1));
+      const query = select(handle, selection);
       const stop = new AbortController();
       const shown = [];
       const follow = async () => {

@@ -20,6 +20,7 @@ export type {
   RoomDefinition,
 } from "./definitions/room-types.ts";
 export { isPlainObject } from "./definitions/checks.ts";
+export { boundsOf, MISSING, range, type TableBounds, type TableRange } from "./definitions/markers.ts";
 export { checksNothing, type Schema, typed, validate } from "./definitions/schema.ts";
 export { table, type TableDefinition } from "./definitions/table.ts";
 export { appMachine, type AppMachineDefinition, appProtocol } from "./machines/app-machine.ts";

@@ -17,17 +17,21 @@ export type { RoomEvent, RoomsWatch, WatchAllOptions } from "./rooms-watch.ts";
 export type { Atomic, AtomicResult } from "./transactions/atomic.ts";
 export {
   type DeferredQueue,
+  MISSING,
   type QueryContext,
   queue,
   type QueueAddOptions,
   type QueueDefinition,
+  range,
   room,
   type RoomCalls,
   type RoomContext,
   type RoomDefinition,
   type Schema,
   table,
+  type TableBounds,
   type TableDefinition,
+  type TableRange,
   typed,
 } from "@quorate/app";
 export type { Queue, QueueJob } from "./app/queue-types.ts";
@@ -35,7 +39,6 @@ export type { DeferredRoom, RoomHandle, RoomOptions, Rooms } from "./app/rooms.t
 export type {
   LiveTableQuery,
   Table,
-  TableBounds,
   TableHandle,
   TablePage,
   TablePageOptions,

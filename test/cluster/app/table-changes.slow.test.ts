@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as v from "valibot";
-import { table, typed } from "@quorate/app";
+import { range, table, typed } from "@quorate/app";
 import { encodeCbor } from "@quorate/base";
 import { checkStoredTenant, readStoredTenant } from "@quorate/sdk";
 import { startCluster } from "../virtual-cluster.ts";
@@ -22,7 +22,7 @@ test("a migration may shift the values of a unique index, and lets no duplicate 
   await Promise.all(Array.from({ length: 220 }, (_, id) => old.put({ id, place: id })));
   const next = at(define({ indexes, migrations: { fromOne: (row) => ({ ...row, place: row.place + 1 }) } }));
   await assert.rejects(next.insert({ id: -1, place: 220 }), { reason: "not-unique" });
-  assert.equal(await next.query("byPlace", { place: { gte: 1 } }).count(), 220);
+  assert.equal(await next.query("byPlace", { place: range({ gte: 1 }) }).count(), 220);
 });
 
 test("the advice for a list of indexes replaces the stored ones with named ones", async (t) => {

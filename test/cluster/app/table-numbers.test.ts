@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { table, typed } from "@quorate/app";
+import { range, table, typed } from "@quorate/app";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
 
 const DEFINITIONS = {
-  basic: table({ name: "basic", record: typed(), key: "id" }),
+  bare: table({ name: "bare", record: typed(), key: "id" }),
   named: table({ name: "named", record: typed(), key: "id", indexes: { byNumber: ["number"] } }),
 };
 
@@ -91,21 +91,14 @@ test("a number that is used as a key overwrites no record", async (t) => {
         oldIds.map((each) => ({ id: each, isOld: true })),
         what,
       );
-      assert.equal((await collect(own.all({ gt: 900 }))).length, 1, what);
+      assert.equal((await collect(own.all(range({ gt: 900 })))).length, 1, what);
     }
 });
 
-test("a number that may become a key later skips taken keys, with a warning", async (t) => {
-  const q = (await startCluster(t, { nodes: 1, groups: 1 })).connect();
-  const { mock } = t.mock.method(process, "emitWarning", () => undefined);
-  const definition = table({ name: "later", record: typed(), key: "id" });
-  const own = q.table(definition).at("t");
-  for (const id of [1, 7]) await own.put({ id });
-  assert.equal(await q.transact((tx) => tx.table(definition).at("t").nextNumber()), 8);
-  await own.put({ id: 9 });
-  assert.equal(await own.nextNumber(), 10);
-  assert.deepEqual(
-    mock.calls.map((call) => call.arguments[0].code),
-    ["QUORATE_TABLE_GAP"],
-  );
+test("a taken number that leaves its transaction is refused, and a call outside of one skips it", async (t) => {
+  const [{ transact, own }] = await (await start(t))([1, 7]);
+  const take = () => transact((records) => records.nextNumber());
+  await assert.rejects(take(), { code: "REFUSED", message: /once outside a transaction/u });
+  assert.equal(await own.nextNumber(), 8);
+  assert.equal(await take(), 9);
 });

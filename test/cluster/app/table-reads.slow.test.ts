@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { table, typed } from "@quorate/app";
+import { range, table, typed } from "@quorate/app";
 import { recordKeyOf } from "@quorate/kv";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { startCluster } from "../virtual-cluster.ts";
@@ -111,24 +111,18 @@ test("equal watches share their reads, but neither their records nor their end",
   for (const watch of [slow, late, different, ...others]) await watch.return();
 });
 
-test("first takes only values, and other lookups warn if input may have widened them", async (t) => {
-  const { own, warningsOf } = await start(t);
+test("first needs all fields of a unique index, and the first of any other", async (t) => {
+  const { own } = await start(t);
   await own.update(2, { mail: "a", code: "secret" });
   assert.equal((await own.first("byCode", { mail: "a", code: "secret" })).id, 2);
-  for (const code of [{}, { gt: "" }, Object.create(null), ["secret"], null, undefined])
-    await assert.rejects(own.first("byCode", { mail: "a", code }), { code: "BAD_OPTION", message: /"code"/ });
   await assert.rejects(own.first("byCode", { mail: "a" }), { message: /first needs .* "code"/ });
   await assert.rejects(own.first("byUser", {}), { message: /first needs .* "user"/ });
-  assert.equal(await warningsOf(() => own.query("byUser", { user: { lt: undefined } })), "");
-  assert.match(await warningsOf(() => own.query("byUser", { user: { gt: "" } })), /"user" has empty bounds/);
-  assert.match(await warningsOf(() => own.query("byCode", { mail: "a", code: {} })), /"code" has empty bounds/);
-  assert.match(await warningsOf(() => own.find("mail", null)), /"mail" is null/);
 });
 
 test("each kind of read warns of a value exactly if its type differs from the stored one", async (t) => {
   const { q, warningsOf } = await start(t);
   const stored = { boolean: true, Date: new Date(5), number: 1.5, string: "x" };
-  const given = { boolean: false, Date: { gt: new Date(9) }, number: { lt: 0 }, string: "1.50" };
+  const given = { boolean: false, Date: range({ gt: new Date(9) }), number: range({ lt: 0 }), string: "1.50" };
   const reads = {
     page: (select) => select(q).page(),
     count: (select) => select(q).count(),
@@ -153,14 +147,14 @@ test("each kind of read warns of a value exactly if its type differs from the st
             .table(definition)
             .at("t")
             .query(field, { board: "b", [field]: value });
-        const expected = field === type ? /^$/ : new RegExp(`a ${type} for "${field}", where records have a ${field}`);
+        const expected = field === type ? /^$/ : new RegExp(`a ${type} in "${field}".* have a ${field} there`);
         assert.match(await warningsOf(() => read(select)), expected, `${name} of ${field} by a ${type}`);
       }
     }
 });
 
-test("an ignored option, a path in an index and a cursor of another type get a warning", async (t) => {
-  const { q, own, ofAnn, warningsOf } = await start(t);
+test("an option that a method does not take is refused", async (t) => {
+  const { own } = await start(t);
   const calls = {
     insert: [{ id: 4 }],
     put: [{ id: 4 }],
@@ -168,16 +162,27 @@ test("an ignored option, a path in an index and a cursor of another type get a w
     delete: [4],
     get: [1],
     getMany: [[1]],
-    all: [{}],
+    all: [range({ gt: 0 })],
     query: ["byUser", {}],
     first: ["byUser", { user: "ann" }],
     count: ["user", "ann"],
     nextNumber: [],
+    list: [],
+    find: ["user", "ann"],
   };
   for (const [method, values] of Object.entries(calls))
-    assert.match(await warningsOf(() => own[method](...values, { ttlMs: 1 })), new RegExp(`${method} ignores .*ttlMs`));
-  const places = q.table(define("places", { byCity: ["address.city"], byName: ["name"] })).at("t");
-  assert.match(await warningsOf(() => places.put({ id: 1, name: "a", address: { city: "Oslo" } })), /takes no paths/);
-  const { next } = await ofAnn.page({ limit: 1 });
-  assert.match(await warningsOf(() => places.query("byName").page({ after: next })), /"after" has a number/);
+    await assert.rejects(async () => own[method](...values, { ttlMs: 1 }), { code: "BAD_OPTION", message: /ttlMs/u });
+  assert.equal(await own.get(4), null);
+});
+
+test("a cursor of another index is refused, but pages go on where the type of a field changes", async (t) => {
+  const { q } = await start(t);
+  const own = q.table(define("places", { byRank: ["rank"], byName: ["name"] })).at("t");
+  await own.put({ id: 1, rank: 5, name: "a" });
+  await own.put({ id: 2, rank: "top", name: "b" });
+  const { next: after } = await own.query("byRank").page({ limit: 1 });
+  await assert.rejects(own.query("byName").page({ after }), { code: "BAD_OPTION", message: /from another index/u });
+  assert.deepEqual(idsOf(await own.query("byRank").page({ after })), [2]);
+  await own.delete(1);
+  assert.deepEqual(idsOf(await own.query("byRank").page({ after })), [2]);
 });

@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as v from "valibot";
-import { table, typed } from "@quorate/app";
+import { MISSING, table, typed } from "@quorate/app";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
 
 const connect = async (t) => (await startCluster(t, { nodes: 1, groups: 1 })).connect();
-/** With `indexes` as an object, it is not a basic table. */
 const define = (fields, more = {}) =>
-  table({ name: "bills", key: "id", record: v.object({ id: v.number(), ...fields }), indexes: {}, ...more });
+  table({ name: "bills", key: "id", record: v.object({ id: v.number(), ...fields }), ...more });
 /** Has the same fields at the top, in an object, and in the items of a list. */
 const nested = (fields) => define({ ...fields, head: v.object(fields), lines: v.array(v.object(fields)) });
 const billOf = (part) => ({ id: 1, ...part("top"), head: part("head"), lines: ["a", "b", "c"].map(part) });
@@ -65,7 +64,7 @@ test("a write that the schema would damage is refused", async (t) => {
   await own.insert(given);
   await assert.rejects(own.put(await own.get(1)), { code: "BAD_OPTION", message: /key 1: "cents" .* a second time/ });
   await assert.rejects(own.update(1, { txet: "a" }), { code: "BAD_OPTION", message: /no field "txet"/ });
-  await assert.rejects(own.update(1, { text: undefined }), { code: "BAD_OPTION", message: /invalid: text/ });
+  await assert.rejects(own.update(1, { text: MISSING }), { code: "BAD_OPTION", message: /invalid: text/ });
   assert.deepEqual(await own.get(1), stored);
 });
 

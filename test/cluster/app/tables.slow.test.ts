@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as v from "valibot";
-import { table, typed } from "@quorate/app";
+import { range, table, typed } from "@quorate/app";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect } from "./app-cluster.ts";
@@ -63,24 +63,19 @@ test("a cursor or a bound is obeyed or refused", async (t) => {
     [1, 2, 3, 4].map((id) => ({ id, board: 7, status: "open", rank: id })),
   );
   const ranks = (rank) => own.query("byBoard", { board: 7, status: "open", rank });
-  const { next } = await ranks({}).page({ limit: 1 });
+  const { next } = await ranks(range({ gt: 0 })).page({ limit: 1 });
   for (const [call, message] of [
     ...["junk", "a", "b1", "1", next, next.slice(0, -1)].map((after) => [() => own.list({ after }), /"after" must be/]),
-    [() => ranks({}).page({ after: "aa" }), /"after" must be/],
-    [() => ranks({ above: 1 }), /must be an object with gt/],
-    [() => ranks({ gt: 1, gte: 1 }), /one of gt and gte/],
-    [() => ranks({ gt: 1, lt: "9" }), /one type/],
-    [() => ranks({ lt: null }), /not be null/],
-    [() => ranks({ lt: new Date(NaN) }), /a valid Date/],
+    [() => ranks(range({ gt: 0 })).page({ after: "aa" }), /"after" must be/],
     [() => ranks([1, 2]), /must be a string/],
-    [() => own.all(2), /must be an object with gt/],
+    [() => own.all(2), /a range of keys/],
     [() => own.query("byBoard", { status: "open" }), /cannot select by status/],
-    [() => own.query("byBoard", { board: { gt: 1 }, status: "open" }), /bounds only for the next/],
+    [() => own.query("byBoard", { board: range({ gt: 1 }), status: "open" }), /a range only for the next/],
     [() => own.query("byRank"), /Its names are: byBoard, bySlug/],
   ])
     await assert.rejects(async () => call(), { code: "BAD_OPTION", message });
-  assert.deepEqual(idsOf(await ranks({ gte: 3 }).page({ after: next })), [3, 4]);
-  assert.deepEqual(idsOf(await ranks({ gte: 3 }).page({ after: next, descending: true })), []);
+  assert.deepEqual(idsOf(await ranks(range({ gte: 3 })).page({ after: next })), [3, 4]);
+  assert.deepEqual(idsOf(await ranks(range({ gte: 3 })).page({ after: next, descending: true })), []);
 });
 
 test("a text in place of a number is an error", async (t) => {
@@ -92,8 +87,9 @@ test("a text in place of a number is an error", async (t) => {
     () => own.update("1", { status: "done" }),
     () => own.delete("1"),
     () => own.find("board", "7"),
-    () => own.all({ gte: "1" }).count(),
-    () => own.query("byBoard", { board: { lt: "8" } }).page(),
+    () => own.query("byBoard", { board: "7" }).watch().next(),
+    () => own.all(range({ gte: "1" })).count(),
+    () => own.query("byBoard", { board: range({ lt: "8" }) }).page(),
     () => own.query("byBoard", { board: "7" }).count(),
     () => own.query("byBoard", { board: "7", status: "open" }).page(),
   ])
@@ -104,7 +100,7 @@ test("a text in place of a number is an error", async (t) => {
 test("a text or a number in place of a date is an error", async (t) => {
   const own = (await connect(t)).table(tasks).at("t");
   await own.insert({ id: 1, board: new Date("2030-01-02") });
-  for (const board of ["2030-01-02T00:00:00.000Z", { lt: "2031-01-01" }, { gte: Date.UTC(2030, 0) }])
+  for (const board of ["2030-01-02T00:00:00.000Z", range({ lt: "2031-01-01" }), range({ gte: Date.UTC(2030, 0) })])
     await assert.rejects(own.query("byBoard", { board }).page(), {
       code: "BAD_OPTION",
       message: /"board" were a Date/,

@@ -1,7 +1,7 @@
 /** The commands of the model of tables, for one caller with the client of any release. */
 import * as v from "valibot";
 import { PLACES, SIZE_INDEXES, TABLES } from "../../model/tables/commands.ts";
-import { collect, perform } from "../../model/tables/perform.ts";
+import { collect, perform, WITHOUT_MARKERS } from "../../model/tables/perform.ts";
 
 /** It converts `size`, drops `extra`, and has a default for `due`. */
 const CONVERTING = v.object({
@@ -17,13 +17,14 @@ const CONVERTING = v.object({
 
 export class TableClient {
   readonly #q;
+  readonly #calls;
   #stamp = 0;
 
-  constructor(_library, q) {
+  constructor(library, q) {
+    this.#calls = "range" in library ? undefined : WITHOUT_MARKERS;
     this.#q = q;
   }
 
-  /** Releases 0 and 1 of the model define basic tables. */
   definitionOf(name: string, release: number) {
     return release === 2 ? { ...TABLES[name][release], record: CONVERTING } : TABLES[name][release];
   }
@@ -38,11 +39,16 @@ export class TableClient {
 
   async transact(release: number, parts, { key, throws }) {
     const stamp = (this.#stamp += 100);
+    // A function that throws may do so in the trial run, whose numbers skip the keys of records. And if no write follows
+    // a number that is taken, the last release skips it, while this one refuses the transaction.
+    const isComparable = ([place, [method]], at: number) =>
+      method !== "nextNumber" ||
+      (!throws &&
+        parts.slice(at).some(([each, [name]]) => each === place && ["put", "insert", "update"].includes(name)));
     const run = async (tx) => {
       this.#stamp = stamp;
       const answers = [];
-      // A function that throws may do so in the trial run, whose numbers skip the keys of records.
-      for (const [place, operation] of parts.filter(([, [method]]) => !throws || method !== "nextNumber"))
+      for (const [place, operation] of parts.filter(isComparable))
         answers.push(await this.#perform(tx, release, place, operation));
       if (throws) throw Object.assign(new Error("on purpose"), { answers });
       return answers;
@@ -81,6 +87,6 @@ export class TableClient {
     if (!this.#definitions.has(id)) this.#definitions.set(id, this.definitionOf(name, release));
     const handle = scope.table(this.#definitions.get(id)).at(tenant);
     if (method === "put" || method === "insert") parameters[0] = { ...parameters[0], stamp: ++this.#stamp };
-    return perform(handle, [method, ...parameters]);
+    return perform(handle, [method, ...parameters], undefined, this.#calls);
   }
 }

@@ -4,7 +4,7 @@ import { inspect, isDeepStrictEqual } from "node:util";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import { MAIN_PLACE, NAMED_SINCE, SIZE_INDEXES, TABLES, WHOLE_PLACE } from "./commands.ts";
-import { outcomeOf, perform, refusalOf } from "./perform.ts";
+import { outcomeOf, perform, refusalOf, select } from "./perform.ts";
 import { commit, emptyTenant, read, type Tenant } from "./plain-tenant.ts";
 
 type Records = Tenant["records"];
@@ -54,8 +54,8 @@ export class KnownTenant {
     return client.table(TABLES.items[release]).at(TENANT);
   }
 
-  queryOf(client: VirtualClient, { selection: [method, ...parameters] }: Wanted) {
-    return this.handleOf(client)[method as string](...parameters);
+  queryOf(client: VirtualClient, { selection }: Wanted) {
+    return select(this.handleOf(client), selection);
   }
 
   /**

@@ -1,5 +1,51 @@
 /** Runs the operations of the model on a real table. */
 import assert from "node:assert/strict";
+import { MISSING, range } from "@quorate/app";
+
+const isPlain = (value): boolean => value?.constructor === Object;
+const mapValues = (fields, convert) =>
+  Object.fromEntries(Object.entries(fields).map(([field, value]) => [field, convert(value)]));
+
+/** The model draws plain data: an object for bounds, null for absence, and undefined for a field to remove. */
+export function select(handle, [method, ...parameters]) {
+  const where = parameters.at(-1);
+  if (method === "all") return Object.keys(where).length === 0 ? handle.all() : handle.all(range(where));
+  // Only the last field has bounds. Without any, it is left out.
+  const given = Object.entries(where).filter(([, value]) => !isPlain(value) || Object.keys(value).length > 0);
+  const toMarker = (value) => (isPlain(value) ? range(value) : (value ?? MISSING));
+  return handle.query(parameters[0], mapValues(Object.fromEntries(given), toMarker));
+}
+
+/** These calls also check that the drawn data itself, which a request could have sent, is refused. */
+const WITH_MARKERS = {
+  select,
+  async update(handle, id, changes) {
+    if (Object.values(changes).includes(undefined))
+      await assert.rejects(async () => handle.update(id, changes), { code: "BAD_OPTION" });
+    return handle.update(
+      id,
+      mapValues(changes, (value) => (value === undefined ? MISSING : value)),
+    );
+  },
+  async first(handle, index, values) {
+    const [[field, value]] = Object.entries(values);
+    if (typeof value === "object" || value === undefined)
+      for (const call of [
+        () => handle.query(index, values),
+        () => handle.find(field, value),
+        () => handle.count(field, value),
+      ])
+        await assert.rejects(async () => call(), { code: "BAD_OPTION" });
+    return handle.first(index, values);
+  },
+};
+
+/** For a client that has neither `range` nor `MISSING`, and takes the drawn data as it is. */
+export const WITHOUT_MARKERS = {
+  select: (handle, [method, ...parameters]) => handle[method](...parameters),
+  update: (handle, id, changes) => handle.update(id, changes),
+  first: (handle, index, values) => handle.first(index, values),
+};
 
 export function outcomeOf(call: Promise<unknown>) {
   return call.then((answer) => ({ answers: [answer] }), refusalOf);
@@ -12,9 +58,8 @@ export function refusalOf(error) {
 }
 
 /** Runs an operation on a real tenant. Afterwards, it spoils all records that it has passed or got, as a caller may. */
-export async function perform(handle, [name, ...drawn], pause = async () => {}) {
+export async function perform(handle, [name, ...drawn], pause = async () => {}, calls = WITH_MARKERS) {
   const parameters = structuredClone(drawn);
-  const select = ([method, ...rest]) => handle[method](...rest);
   const readPages = async (readPage, paging, wanted: number) => {
     const records = [];
     for (let after; after !== "" && records.length < wanted; after === "" || (await pause())) {
@@ -28,13 +73,14 @@ export async function perform(handle, [name, ...drawn], pause = async () => {}) 
   };
   const special = {
     putBad: (record) => handle.put(record),
-    first: async (index, values) => [await handle.first(index, values)].filter((record) => record !== null),
+    first: async (index, values) => [await calls.first(handle, index, values)].filter((record) => record !== null),
+    update: (id, changes) => calls.update(handle, id, changes),
     count: (query) => handle.count(...query),
     list: (...rest) => readPages((options) => handle.list(options), ...rest),
     find: (query, ...rest) => readPages((options) => handle.find(...query, options), ...rest),
-    pages: (selection, ...rest) => readPages((options) => select(selection).page(options), ...rest),
-    iterate: (selection) => collect(select(selection)),
-    countAll: (selection) => select(selection).count(),
+    pages: (selection, ...rest) => readPages((options) => calls.select(handle, selection).page(options), ...rest),
+    iterate: (selection) => collect(calls.select(handle, selection)),
+    countAll: (selection) => calls.select(handle, selection).count(),
   };
   try {
     const real = await (special[name] ?? handle[name])(...parameters);

@@ -43,9 +43,16 @@ export function viewOf(place: string, release: number, records: Records): Record
  * Applies the parts of a transaction, and returns `{ answers }`; or applies none, and returns `{ error }`.
  *
  * @param real - decides what the model leaves open.
- * @param throws - whether the function throws after its last part.
+ * @param ending - `throws` if the function throws after its last part; `alone` for a call outside of a transaction.
  */
-export function commit(tenants: Record<string, Tenant>, release: number, parts, real, throws = false) {
+export function commit(
+  tenants: Record<string, Tenant>,
+  release: number,
+  parts,
+  real,
+  ending: "commits" | "throws" | "alone" = "commits",
+) {
+  const throws = ending === "throws";
   const drafts = new Map<string, Draft>();
   for (const [place] of parts) drafts.set(place, draftOf(release, viewOf(place, release, tenants[place].records)));
   for (const [place, draft] of drafts) {
@@ -53,6 +60,7 @@ export function commit(tenants: Record<string, Tenant>, release: number, parts, 
     const operations = parts.filter(([each]) => each === place).map(([, operation]) => operation);
     const numbers = real?.answers?.filter((_, at) => parts[at][0] === place && parts[at][1][0] === "nextNumber") ?? [];
     draft.skips = throws ? hasThrownInTrial(draft, operations, numbers) : mayBecomeTakenKey(draft, operations);
+    if (draft.skips && ending === "commits") draft.errors.push("REFUSED");
   }
   const answers = parts.map(([place, [name, ...parameters]], index) => {
     const answer = OPERATIONS[name](drafts.get(place), ...parameters);
@@ -98,7 +106,7 @@ function hasThrownInTrial({ number }: Draft, operations, numbers: readonly numbe
   return operations.length > numbers.length && numbers.some((each, index) => each !== number + 1 + index);
 }
 
-/** No drawn key comes from a number. So numbers have gaps only if one that no write follows may be a taken key. */
+/** No drawn key comes from a number. So only a number that no write follows may be a taken key. */
 function mayBecomeTakenKey({ before, number }: Draft, operations): boolean {
   const written = new Set<unknown>();
   let unstored: { number: number; wasWritten: boolean }[] = [];

@@ -22,14 +22,14 @@ export const numbering = fc.record({
   ),
 });
 
-/** Numbers skip only what may become a key, and a number never overwrites a record. */
+/** Numbers skip only the keys of records, and never overwrite one. A taken number of unknown use is refused. */
 export async function takeNumbers({ client }: Caller, tenant: string, { imported, transactions }): Promise<void> {
   const records = new Map<unknown, object>(imported.map((id) => [id, { id }]));
   await client.transact(async (tx) => records.forEach((record) => tx.table(INVOICES).at(tenant).put(record)));
   let last = 0;
   for (const { use, count, looksAt, isEager } of transactions) {
     const recordOf = (number: number) => ({ id: use === "key" ? number : `of ${number}`, number });
-    const numbers = await client.transact(async (tx) => {
+    const take = async (tx) => {
       const [invoices, taken] = [tx.table(INVOICES).at(tenant), [] as number[]];
       while (taken.length < count) {
         taken.push(await invoices.nextNumber());
@@ -38,10 +38,14 @@ export async function takeNumbers({ client }: Caller, tenant: string, { imported
       if (isEager && use !== "later") for (const number of taken) invoices.put(recordOf(number));
       if (looksAt !== null) await invoices.get(looksAt);
       return taken;
+    };
+    const isInTheWay = (id) => id > last && id <= last + count;
+    const numbers = await client.transact(take).catch((error) => {
+      if (use !== "later" || error.code !== "REFUSED" || ![...records.keys()].some(isInTheWay)) throw error;
+      return [];
     });
     const context = JSON.stringify({ use, last, numbers, keys: [...records.keys()] });
-    const isInTheWay = (id) => id > last && id <= last + count;
-    if (use === "field" || ![...records.keys()].some(isInTheWay))
+    if (use !== "key" || ![...records.keys()].some(isInTheWay))
       assert.ok(
         numbers.every((number, at) => number === last + 1 + at),
         `a gap: ${context}`,

@@ -1,3 +1,5 @@
+import { argument } from "@quorate/base";
+
 /** A [Standard Schema](https://standardschema.dev), as Zod, Valibot and ArkType make them. It must be synchronous. */
 export interface Schema<In = unknown, Out = In> {
   readonly "~standard": {
@@ -26,6 +28,7 @@ const VENDOR = "quorate";
  * ```
  */
 export function typed<T>(): Schema<T> {
+  argument.checkArguments("typed", {}, arguments);
   const standard = { vendor: VENDOR, validate: (value: unknown) => ({ value: value as T }) };
   return { "~standard": standard };
 }

@@ -1,3 +1,4 @@
+import { argument } from "@quorate/base";
 import { checkDefinition, isPlainObject } from "./checks.ts";
 import type { Untyped } from "./room-types.ts";
 import { isSchema, type Schema } from "./schema.ts";
@@ -65,6 +66,7 @@ export function table<
   readonly migrations?: Record<string, (old: Untyped) => unknown>;
 }): TableDefinition<Row, Row[Key], FirstField<FieldsByName<Named>[keyof FieldsByName<Named>]>, FieldsByName<Named>> {
   const fail = checkDefinition("table", definition, ["name", "record", "key", "indexes", "migrations"]);
+  argument.checkArguments("table", { definition: argument.anything }, arguments);
   const { name, record, key, indexes, migrations } = definition;
   if (!isSchema(record)) fail('"record" must be a Standard Schema, or typed<Record>()');
   if (typeof key !== "string") fail('"key" must be the name of a field');

@@ -1,5 +1,6 @@
 /** What `import … from "quorate"` gives to a deployed file. Its bundle contains this code, and never the node's. */
 export { refuse } from "@quorate/machine";
+export { MISSING, range } from "../definitions/markers.ts";
 export { queue } from "../definitions/queue.ts";
 export { room } from "../definitions/room.ts";
 export { typed } from "../definitions/schema.ts";

@@ -120,7 +120,7 @@ function transactionOf(
         at(name) {
           argument.checkArguments("tx.table.at", TENANT_ARGUMENTS, arguments);
           const tenant = { table, keyspace: tenants.at(name), sender, preparations, transact, options };
-          return deferredTable(tenant, run, numberings, undefined) as never;
+          return deferredTable(tenant, run, numberings) as never;
         },
       };
     },

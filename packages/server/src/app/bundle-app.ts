@@ -166,7 +166,7 @@ function describeMistake({ text, location }: Message): string {
     )
     .replace(
       /^No matching export in "quorate:runtime" for import (".*")/u,
-      "An application can import only room, table, queue, typed and refuse from quorate. Move the code that needs $1 to a file for clients",
+      "An application can import only room, table, queue, typed, refuse, range and MISSING from quorate. Move the code that needs $1 to a file for clients",
     );
   if (location === null || !isOwnSource(location.file))
     return `  ${location?.file.startsWith("quorate:") === false ? `${location.file}: ` : ""}${words}`;

@@ -1,7 +1,7 @@
 /** Selects records by any fields. A built index narrows the search, but none is built for it. */
 import { isDeepStrictEqual } from "node:util";
 
-import { isPlainObject } from "@quorate/app";
+import { isPlainObject, MISSING } from "@quorate/app";
 import { fieldOf, type Row } from "@quorate/kv";
 import { badOption, lastMigrationOf, type OpenTenant } from "./open-tenant.ts";
 import { showValue } from "./record-json.ts";
@@ -69,7 +69,10 @@ async function* readCandidates(
     .map((index, place) => ({ index: index.name, fixed: fixedOf(indexes[place]!) }))
     .sort((one, other) => other.fixed.length - one.fixed.length);
   if (best !== undefined && best.fixed.length > 0)
-    return yield* records.query(best.index, Object.fromEntries(best.fixed.map((field) => [field, where[field]])));
+    return yield* records.query(
+      best.index,
+      Object.fromEntries(best.fixed.map((field) => [field, where[field] ?? MISSING])),
+    );
   const field = indexes.map(([first]) => first!).find((first) => isFixed(first) && typeof where[first] !== "object");
   if (field === undefined) return yield* records.all();
   for (let after: string | undefined; after !== "";) {

@@ -18,7 +18,7 @@ export const PROGRESS = "built/";
 /** With the name of a migration, it has the last record that this has converted. */
 export const MIGRATED = "built/migration ";
 /** Stands for a field that is missing or null. It sorts before all values. */
-export const MISSING = "a";
+export const NO_FIELD = "a";
 
 export interface IndexShape {
   readonly fields: readonly string[];
@@ -230,7 +230,7 @@ export function oldEntryKeyOf(index: StoredIndex, recordKey: string, row: Row | 
 export function uniquePartOf(index: StoredIndex, entry: string, recordKey: string): string | null {
   if (index.kind !== "unique" || index.state === "building") return null;
   const part = entry.slice(0, entry.length - recordKey.length + RECORDS.length);
-  return splitFields(part.slice(entriesOf(index).length))?.includes(MISSING) === false ? part : null;
+  return splitFields(part.slice(entriesOf(index).length))?.includes(NO_FIELD) === false ? part : null;
 }
 
 /** Returns the results of `encodeField` that `text` consists of; null if it has anything else. */
@@ -245,7 +245,7 @@ export function splitFields(text: string): readonly string[] | null {
  * @throws BadField
  */
 export function encodeField({ kind }: Pick<IndexShape, "kind">, field: string, value: unknown): string {
-  if (value === null || value === undefined) return MISSING;
+  if (value === null || value === undefined) return NO_FIELD;
   if (typeof value === "string") return encodeText(field, "in an index", value);
   if (typeof value === "number" && !Number.isNaN(value)) return `n${encodeNumber(value)}`;
   if (typeof value === "boolean") return value ? "b1" : "b0";

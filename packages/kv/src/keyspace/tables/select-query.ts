@@ -1,5 +1,5 @@
 /** The query that reads a page of a table in one step: the layout, the entries of an index, and their records. */
-import { type IndexShape, type Layout, LAYOUT_KEY, MISSING, RECORDS, type StoredIndex } from "./layout.ts";
+import { type IndexShape, type Layout, LAYOUT_KEY, NO_FIELD, RECORDS, type StoredIndex } from "./layout.ts";
 
 /** The most records that one query returns or counts. */
 export const SELECTED_MAX = 10_000;
@@ -47,13 +47,13 @@ export function anchorOfSelect({ prefix, fields, from }: SelectQuery): string {
 /**
  * Prefers the wanted kind. An index that has got a name, or has become unique, serves while its successor is built.
  *
- * @param firstValue - the encoded value to which the query fixes the first field; `MISSING` if it fixes none.
+ * @param firstValue - the encoded value to which the query fixes the first field; `NO_FIELD` if it fixes none.
  */
 export function findServingIndex(layout: Layout, wanted: IndexShape, firstValue: string): StoredIndex | undefined {
   const fields = JSON.stringify(wanted.fields);
   const built = layout.indexes.filter((each) => each.state === "built" && JSON.stringify(each.fields) === fields);
   return (
     built.find(({ kind }) => kind === wanted.kind) ??
-    built.find(({ kind }) => kind !== "plain" || firstValue !== MISSING)
+    built.find(({ kind }) => kind !== "plain" || firstValue !== NO_FIELD)
   );
 }

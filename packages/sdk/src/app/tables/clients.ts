@@ -1,15 +1,8 @@
 /** The clients of tables. A table is stored in the tenants of a keyspace, so it needs no deploy. */
 import { checksNothing } from "@quorate/app";
-import {
-  argument,
-  asWrite,
-  idempotencyKeyIn,
-  isRefusedAsTooLarge,
-  QuorateError,
-  refuseIdempotencyKey,
-} from "@quorate/base";
+import { argument, isRefusedAsTooLarge, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { isKeptUp, namePlace, NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
-import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
+import { CALL_OPTIONS, type CallOptions } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
 import type { TransactionRun } from "../../transactions/transact.ts";
 import { type Numbering, type Numberings, placeOf, SKIPPING } from "./numbers.ts";
@@ -17,13 +10,13 @@ import { countDirectly, readPageDirectly } from "./read-directly.ts";
 import { type Counted, countRecords, type ReadPage, readPage, showPage } from "./read-selection.ts";
 import { checkChanges, checkRecord, keyOf } from "./record-values.ts";
 import {
-  checkPageOptions,
+  checkCursorForm,
   selectAll,
   selectByField,
+  selectByKeys,
   selectByName,
-  selectByValues,
+  selectFirst,
   type Selection,
-  selectList,
 } from "./selection.ts";
 import { BeingCreated, demandsOf, goalOf, haveSameFields, readerOf, tableError, type Tenant } from "./tenant.ts";
 import { TenantRecords } from "./tenant-records.ts";
@@ -49,38 +42,72 @@ interface Access<Done> {
 
 const ITERATED_PAGE = 200;
 const STILL_DEFINED = "remove the index from the definition before you drop it";
-const OPTIONS = { options: argument.options(CALL_OPTIONS) };
-const DROP_ARGUMENTS = {
-  index: argument.anyOf(argument.text(), argument.listOf(argument.text(), 1, 4)),
-  ...OPTIONS,
+const OPTIONS = argument.options(CALL_OPTIONS);
+const PAGE_RULES = { after: argument.text(), limit: argument.wholeNumber(1, 1_000), descending: argument.flag };
+const PAGE_OPTIONS = argument.options(PAGE_RULES);
+/** The methods check these values themselves, so that their errors name the table and the tenant. */
+const VALUE = argument.anything;
+const SIGNATURES = {
+  at: { tenant: VALUE, options: OPTIONS },
+  tenants: { options: OPTIONS },
+  deleteTenant: { tenant: VALUE, options: OPTIONS },
+  buildIndexes: { options: OPTIONS },
+  dropIndex: { index: argument.anyOf(argument.text(), argument.listOf(argument.text(), 1, 4)), options: OPTIONS },
+  get: { key: VALUE },
+  getMany: { keys: VALUE },
+  first: { index: VALUE, values: VALUE },
+  query: { index: VALUE, where: VALUE },
+  all: { keys: VALUE },
+  list: { options: PAGE_OPTIONS },
+  find: { field: VALUE, value: VALUE, options: PAGE_OPTIONS },
+  count: { field: VALUE, value: VALUE },
+  insert: { record: VALUE },
+  put: { record: VALUE },
+  update: { key: VALUE, changes: VALUE },
+  delete: { key: VALUE },
+  nextNumber: {},
+  "query.page": { options: PAGE_OPTIONS },
+  "query.count": {},
+  "query.watch": { options: argument.options({ ...PAGE_RULES, signal: argument.abortSignal }) },
 };
+
+function check(method: keyof typeof SIGNATURES, values: ArrayLike<unknown>): void {
+  argument.checkArguments(`table.${method}`, SIGNATURES[method], values);
+}
+
+/** @param options - where a caller would put an idempotency key, which gets an error with its own advice. */
+function checkWrite(method: keyof typeof SIGNATURES, values: ArrayLike<unknown>, options: unknown): void {
+  if (options !== undefined) refuseIdempotencyKey(`table.${method}`, options);
+  check(method, values);
+}
 
 export function tableClient(
   base: Omit<Tenant, "keyspace" | "options">,
   tenants: Tenants,
 ): Table<Row, unknown, string, Named> {
-  const tenantOf = (method: string, name: string, options: CallOptions): Tenant => {
-    argument.checkArguments(method, OPTIONS, [options]);
-    // A read may build an index, and those writes would refuse the key.
-    const limits = idempotencyKeyIn(options) === undefined ? options : callOptionsOf(options);
-    return { ...base, keyspace: tenants.at(name), options: limits };
-  };
+  const tenantOf = (name: string, options: CallOptions): Tenant => ({ ...base, keyspace: tenants.at(name), options });
   const forEachTenant = async (options: CallOptions, work: (tenant: Tenant) => Promise<void>): Promise<void> => {
-    for await (const name of tenants.list(options))
-      await work({ ...base, keyspace: tenants.at(name), options: callOptionsOf(options) });
+    for await (const name of tenants.list(options)) await work(tenantOf(name, options));
   };
   return {
-    at: (name, options = {}) => directHandle(tenantOf("table.at", name, options), options),
-    tenants: (options) => tenants.list(options),
+    at(name, options = {}) {
+      checkWrite("at", arguments, options);
+      return directHandle(tenantOf(name, options));
+    },
+    tenants(options) {
+      check("tenants", arguments);
+      return tenants.list(options);
+    },
     async deleteTenant(name, options = {}) {
-      return deleteTenant(tenantOf("table.deleteTenant", name, options));
+      checkWrite("deleteTenant", arguments, options);
+      return deleteTenant(tenantOf(name, options));
     },
     async buildIndexes(options = {}) {
-      argument.checkArguments("table.buildIndexes", asWrite(OPTIONS), [options]);
+      checkWrite("buildIndexes", arguments, options);
       await forEachTenant(options, buildAll);
     },
     async dropIndex(index, options = {}) {
-      argument.checkArguments("table.dropIndex", DROP_ARGUMENTS, [index, options]);
+      checkWrite("dropIndex", arguments, options);
       const { table } = base;
       const given = { fields: [index].flat() };
       const kept = demandsOf(table).indexes.find((each) => haveSameFields(each, given));
@@ -113,9 +140,9 @@ function sendWrite(tenant: Tenant, recordKey: string, { action, value }: Write):
   return sender.write(prefix, { kind: "record", key, action, value, keyField: table.key, migration, unique }, options);
 }
 
-function directHandle(tenant: Tenant, atOptions: unknown): Handle<Promise<void>> {
+function directHandle(tenant: Tenant): Handle<Promise<void>> {
   const { table, keyspace, preparations, transact, options } = tenant;
-  // Nothing tells what becomes of a number that leaves its transaction, so it may become a key.
+  // A number that is taken outside of a transaction may get lost, so it may have gaps anyway. It may become a key.
   const inTransaction = <T>(run: (records: TenantRecords) => T | Promise<T>): Promise<T> =>
     withPreparation(() => transact((tx) => run(bufferOf(tenant, tx, SKIPPING)), options));
   const access: Access<Promise<void>> = {
@@ -142,7 +169,7 @@ function directHandle(tenant: Tenant, atOptions: unknown): Handle<Promise<void>>
     nextNumber: () => inTransaction((records) => records.nextNumber()),
     watch: (selection, { signal, ...page }) => watchPage(tenant, selection, page, signal),
   };
-  const handle = createHandle(tenant, access, atOptions);
+  const handle = createHandle(tenant, access);
   const { put, insert, update, delete: remove } = handle;
   // Bad arguments reject, too. Each call of `at` comes here, and a copy of the handle would cost a fifth of a write.
   return Object.assign(handle, {
@@ -153,12 +180,7 @@ function directHandle(tenant: Tenant, atOptions: unknown): Handle<Promise<void>>
   });
 }
 
-export function deferredTable(
-  tenant: Tenant,
-  run: TransactionRun,
-  numberings: Numberings,
-  atOptions: unknown,
-): Handle<void> {
+export function deferredTable(tenant: Tenant, run: TransactionRun, numberings: Numberings): Handle<void> {
   const records = bufferOf(tenant, run, numberings.get(placeOf(tenant)));
   const use = (): TenantRecords => (run.noteUse(), records);
   const access: Access<void> = {
@@ -171,7 +193,7 @@ export function deferredTable(
       throw tableError(tenant, "", "a transaction cannot watch");
     },
   };
-  return createHandle(tenant, access, atOptions);
+  return createHandle(tenant, access);
 }
 
 function bufferOf(tenant: Tenant, run: TransactionRun, numbering: Numbering | undefined): TenantRecords {
@@ -192,15 +214,16 @@ function bufferOf(tenant: Tenant, run: TransactionRun, numbering: Numbering | un
 function createQuery(tenant: Tenant, access: Access<unknown>, selection: Selection): LiveTableQuery<Row> {
   const query: LiveTableQuery<Row> = {
     async page(options = {}) {
-      checkPageOptions(tenant, selection, "page", options);
+      check("query.page", arguments);
+      checkCursorForm(tenant, selection, options.after);
       return access.read(async (records) => {
         const page = await access.page(selection, options);
         await checkPageTypes(tenant, selection, options.after, page);
-        return showPage(records, selection, page);
+        return showPage(records, page);
       });
     },
-    async count(surplus?: unknown) {
-      warnOfOptions("count", surplus);
+    async count() {
+      check("query.count", arguments);
       return access.read(async () => {
         const { count, neighbors } = await access.count(selection);
         if (count === 0) await explainEmpty(tenant, selection, neighbors);
@@ -215,16 +238,12 @@ function createQuery(tenant: Tenant, access: Access<unknown>, selection: Selecti
       }
     },
     watch(options = {}) {
-      checkPageOptions(tenant, selection, "watch", options);
+      check("query.watch", arguments);
+      checkCursorForm(tenant, selection, options.after);
       return access.watch(selection, options) as never;
     },
   };
   return query;
-}
-
-/** For a method that takes no options. `surplus` is the argument after its last one. */
-export function warnOfOptions(method: string, surplus: unknown): void {
-  if (surplus !== undefined) argument.checkArguments(`table.${method}`, {}, [surplus]);
 }
 
 async function readFirst(query: LiveTableQuery<Row>): Promise<Row | null> {
@@ -236,66 +255,68 @@ async function readFirst(query: LiveTableQuery<Row>): Promise<Row | null> {
   return null;
 }
 
-/** @param atOptions - the second argument of `at`. */
-function createHandle<Done>(tenant: Tenant, access: Access<Done>, atOptions: unknown): Handle<Done> {
-  const checkWriteOptions = (method: string, surplus: unknown): void => {
-    refuseIdempotencyKey("table.at", atOptions);
-    if (surplus !== undefined) refuseIdempotencyKey(`table.${method}`, surplus);
-    warnOfOptions(method, surplus);
-  };
+function createHandle<Done>(tenant: Tenant, access: Access<Done>): Handle<Done> {
   const queryOf = (selection: Selection): LiveTableQuery<Row> => createQuery(tenant, access, selection);
-  const write = (action: "put" | "insert", record: Row, surplus: unknown): Done => {
-    checkWriteOptions(action, surplus);
-    const checked = checkRecord(tenant, record);
-    const needsOld = action === "put" && checked.given !== null && !demandsOf(tenant.table).isBasic;
+  const write = (action: "put" | "insert", values: readonly unknown[]): Done => {
+    checkWrite(action, values, values[1]);
+    const checked = checkRecord(tenant, values[0]);
+    const needsOld = action === "put" && checked.given !== null;
     const command = needsOld ? null : { action, value: checked.bytes };
     return access.write(checked.recordKey, command, (records) => records[action](checked));
   };
   return {
-    async get(key, surplus?: unknown) {
-      warnOfOptions("get", surplus);
+    async get(key) {
+      check("get", arguments);
       return access.read((records) => records.get(key));
     },
-    async getMany(keys, surplus?: unknown) {
-      warnOfOptions("getMany", surplus);
+    async getMany(keys) {
+      check("getMany", arguments);
       if (!Array.isArray(keys)) throw tableError(tenant, "", "getMany needs an array of keys");
       return access.read((records) => Promise.all(keys.map((key) => records.get(key))));
     },
-    async first(name, values, surplus?: unknown) {
-      warnOfOptions("first", surplus);
-      return readFirst(queryOf(selectByValues(tenant, name, values)));
+    async first(name, values) {
+      check("first", arguments);
+      return readFirst(queryOf(selectFirst(tenant, name, values)));
     },
-    query(name, where, surplus?: unknown) {
-      warnOfOptions("query", surplus);
-      return queryOf(selectByName(tenant, name, where)) as never;
+    query(name, where) {
+      check("query", arguments);
+      // Only a condition that is left out selects all records. One that is undefined is refused.
+      return queryOf(selectByName(tenant, name, arguments.length < 2 ? {} : where)) as never;
     },
-    all(bounds, surplus?: unknown) {
-      warnOfOptions("all", surplus);
-      return queryOf(selectAll(tenant, bounds)) as never;
+    all(keys) {
+      check("all", arguments);
+      return queryOf(arguments.length === 0 ? selectAll() : selectByKeys(tenant, keys)) as never;
     },
-    list: (options) => queryOf(selectList(tenant)).page(options),
-    find: async (field, value, options) => queryOf(selectByField(tenant, field, value)).page(options),
-    async count(field, value, surplus?: unknown) {
-      warnOfOptions("count", surplus);
+    async list(options) {
+      check("list", arguments);
+      return queryOf(selectAll()).page(options);
+    },
+    async find(field, value, options) {
+      check("find", arguments);
+      return queryOf(selectByField(tenant, field, value)).page(options);
+    },
+    async count(field, value) {
+      check("count", arguments);
       return queryOf(selectByField(tenant, field, value)).count();
     },
-    insert: (record, surplus?: unknown) => write("insert", record, surplus),
-    put: (record, surplus?: unknown) => write("put", record, surplus),
-    update(key, changes, surplus?: unknown) {
-      checkWriteOptions("update", surplus);
+    insert: (...values) => write("insert", values),
+    put: (...values) => write("put", values),
+    update(key, changes) {
+      checkWrite("update", arguments, arguments[2]);
       const recordKey = keyOf(tenant, key);
       const value = checkChanges(tenant, recordKey, changes);
-      const command = checksNothing(tenant.table.record) ? ({ action: "update", value } as const) : null;
+      // A schema and `requireTopLevel` need the whole record.
+      const needsOld = !checksNothing(tenant.table.record) || demandsOf(tenant.table).dotted.length > 0;
+      const command = needsOld ? null : ({ action: "update", value } as const);
       return access.write(recordKey, command, (records) => records.update(recordKey, value));
     },
-    delete(key, surplus?: unknown) {
-      if (idempotencyKeyIn(atOptions) !== undefined) argument.checkArguments("table.at", OPTIONS, [atOptions]);
-      warnOfOptions("delete", surplus);
+    delete(key) {
+      checkWrite("delete", arguments, arguments[1]);
       const recordKey = keyOf(tenant, key);
       return access.write(recordKey, { action: "delete", value: NO_VALUE }, (records) => records.delete(recordKey));
     },
-    async nextNumber(surplus?: unknown) {
-      checkWriteOptions("nextNumber", surplus);
+    async nextNumber() {
+      checkWrite("nextNumber", arguments, arguments[0]);
       return access.nextNumber();
     },
   };

@@ -8,13 +8,14 @@
  * 3. Otherwise the key only happened to equal the number, so the third run counts again.
  * 4. If that run uses a taken key more often than the second did, a last run skips.
  *
- * A number that no write to the tenant follows may become a key after the commit. If it is taken, step 4 follows step 1.
+ * A number that no write to the tenant follows may become a key after the commit, or may have to be free of gaps. If it is
+ * taken, a run that counts is refused.
  *
  * Invariant: a run that counts commits only if a run that skipped has used the same taken keys at least as often.
  */
 import { keyOfRecord, NUMBER_KEY } from "@quorate/kv";
 import { keyOf } from "./record-values.ts";
-import { type Reader, type Tenant, warnOnce } from "./tenant.ts";
+import { type Reader, tableError, type Tenant } from "./tenant.ts";
 
 /** How often a run has read or written each record, by record key. */
 type Uses = ReadonlyMap<string, number>;
@@ -34,6 +35,11 @@ export type Numberings = ReadonlyMap<string, Numbering>;
 
 export const COUNTING: Numbering = { kind: "count", trial: null };
 export const SKIPPING: Numbering = { kind: "skip", suspect: null };
+
+const UNKNOWN_USE =
+  "nextNumber has returned the key of a record, and the transaction does not show whether it uses the number as a key. " +
+  "Store the number in this tenant in the same transaction. " +
+  "Or, if the numbers may have a gap, first call nextNumber once outside a transaction, which skips the keys that are taken";
 
 /** What the numbers need to know of their run. */
 interface Records {
@@ -86,7 +92,6 @@ export class Numbers {
   /** The record keys of the numbers that no write has followed, in ascending order. */
   #unstored: string[] = [];
   #last: Promise<number> | null = null;
-  #hasSkipped = false;
   /** No stored key is a number from the last one up to this, exclusive. */
   #freeBelow = 0;
 
@@ -99,7 +104,6 @@ export class Numbers {
     this.#last = (this.#last ?? this.#readCounter()).then(async (last) => {
       const number = this.#numbering.kind === "skip" ? await this.#findFree(last + 1) : last + 1;
       const recordKey = keyOf(this.#records.tenant, number);
-      this.#hasSkipped ||= number > last + 1;
       this.#given.set(recordKey, this.#records.writtenKeys.includes(recordKey));
       this.#unstored.push(recordKey);
       return number;
@@ -141,13 +145,12 @@ export class Numbers {
     const numbering = this.#numbering;
     if (numbering.kind === "count") {
       await Promise.all([...this.#given.keys()].map((recordKey) => this.checkUsesOf(recordKey)));
-      if (await this.#isUnstoredTaken()) this.#runAgain(SKIPPING);
+      if (await this.#isUnstoredTaken()) throw tableError(this.#records.tenant, "", UNKNOWN_USE, "REFUSED");
       return increase;
     }
     const { suspect } = numbering;
     if (suspect !== null && (this.#uses.get(suspect.recordKey) ?? 0) >= suspect.count)
       this.#runAgain({ kind: "count", trial: this.#uses });
-    if (this.#hasSkipped && this.#suspects.length === 0) warnOnce(this.#records.tenant, "", "GAP", GAP_ADVICE);
     return increase;
   }
 
@@ -190,7 +193,3 @@ export class Numbers {
     return Math.floor(Math.max(number, ...taken.map((key) => Number(keyOfRecord(key)) || 0))) + 1;
   }
 }
-
-const GAP_ADVICE =
-  "nextNumber has skipped numbers, because they are keys of records. " +
-  "If your numbers are not keys and must have no gaps, call it in the transaction that stores the number";

@@ -1,6 +1,6 @@
 /** Reads a selection outside of a transaction: in one step of a node if possible, and otherwise key by key. */
 import { sameBytes } from "@quorate/base";
-import { type KvEntry, LAYOUT_KEY, MISSING, type SelectAnswer, SELECTED_MAX, type SelectedRecord } from "@quorate/kv";
+import { type KvEntry, LAYOUT_KEY, NO_FIELD, type SelectAnswer, SELECTED_MAX, type SelectedRecord } from "@quorate/kv";
 import {
   type Counted,
   countRecords,
@@ -73,7 +73,7 @@ function askNode(
   const start = fixed.join("");
   const range = { from: start + from, end: start + end };
   const page = { after: after ? start + after : "", limit, descending, onlyCounts };
-  return sender.select(keyspace, { index, firstValue: fixed[0] ?? MISSING, range, ...page }, options);
+  return sender.select(keyspace, { index, firstValue: fixed[0] ?? NO_FIELD, range, ...page }, options);
 }
 
 /** Returns records that take their layout from the answer, if that has one. */

@@ -3,7 +3,7 @@ import {
   entriesOf,
   findServingIndex,
   LAYOUT_KEY,
-  MISSING,
+  NO_FIELD,
   oldEntryKeyOf,
   RECORDS,
   type Row,
@@ -55,7 +55,7 @@ export async function findBuilt(records: TenantRecords, { index, fixed }: Select
   // Entries show what is stored.
   if (!isMigrated || migration !== demandsOf(records.tenant.table).migration)
     throw new Unprepared(records.tenant, null, true);
-  const serving = findServingIndex(layout, index, fixed[0] ?? MISSING);
+  const serving = findServingIndex(layout, index, fixed[0] ?? NO_FIELD);
   if (serving === undefined) throw new Unprepared(records.tenant, index, true);
   return serving;
 }
@@ -152,8 +152,8 @@ export function toPage(
 }
 
 /** Each call decodes the records anew, so the caller may change them. */
-export function showPage(records: TenantRecords, { isBasic }: Selection, { stored, next }: ReadPage): TablePage<Row> {
-  return { records: stored.map(([, key, bytes]) => records.show(key, bytes, isBasic)), next };
+export function showPage(records: TenantRecords, { stored, next }: ReadPage): TablePage<Row> {
+  return { records: stored.map(([, key, bytes]) => records.show(key, bytes)), next };
 }
 
 function isInPage(

@@ -1,6 +1,6 @@
 /** Converts between the records of a program and stored ones, by the schema and the migrations of its definition. */
-import { checksNothing, isPlainObject, validate } from "@quorate/app";
-import { decodeCbor, encodeCbor, REASONS, reasonOf, sameBytes } from "@quorate/base";
+import { checksNothing, isPlainObject, MISSING, validate } from "@quorate/app";
+import { argument, decodeCbor, encodeCbor, REASONS, reasonOf, sameBytes } from "@quorate/base";
 import {
   decodeRecord,
   encodeField,
@@ -12,7 +12,7 @@ import {
   type Row,
   withChanges,
 } from "@quorate/kv";
-import { demandsOf, type Place, tableError, warnOnce, withPlace } from "./tenant.ts";
+import { demandsOf, type Place, tableError, withPlace } from "./tenant.ts";
 
 /** A record that has passed its schema. */
 export interface Checked {
@@ -22,33 +22,76 @@ export interface Checked {
   readonly given: unknown;
 }
 
+const TEXT = argument.text();
+
 export function keyOf(tenant: Place, key: unknown): string {
+  const expected = typeof key === "string" ? TEXT(key) : "";
+  if (expected !== "") throw tableError(tenant, "", `the key must be ${expected}`);
   return withPlace(tenant, "", () => recordKeyOf(tenant.table.key, key));
 }
 
 export function checkRecord(tenant: Place, record: unknown): Checked {
+  const marked = isPlainObject(record) ? Object.keys(record).find((field) => record[field] === MISSING) : undefined;
+  if (marked !== undefined)
+    throw tableError(tenant, "", `${JSON.stringify(marked)} is MISSING, which only update takes. Leave the field out`);
   const row = checkBySchema(tenant, "", record);
   const recordKey = keyOf(tenant, row[tenant.table.key]);
   const bytes = encodeChecked(tenant, recordKey, row);
-  for (const field of demandsOf(tenant.table).dotted) {
-    if (Object.hasOwn(row, field) || !Object.hasOwn(row, field.split(".")[0]!)) continue;
-    const what = `${JSON.stringify(field)} counts as missing, because an index takes no paths. Copy the value into a top-level field`;
-    warnOnce(tenant, recordKey, "NESTED_FIELD", what, field);
-  }
   return { recordKey, bytes, given: isAltered(record, row) ? tryToCopy(record) : null };
 }
 
-/** Checks what can be checked without the record, and returns the CBOR of the changes. */
+/** Throws if the record has an object where the name of an indexed field, read as a path, would lead into it. */
+export function requireTopLevel(tenant: Place, recordKey: string, row: Row): void {
+  for (const field of demandsOf(tenant.table).dotted) {
+    const isParent = (name: string): boolean =>
+      field.startsWith(`${name}.`) &&
+      (isPlainObject(row[name]) || Array.isArray(row[name]) || row[name] instanceof Map);
+    const parent = Object.hasOwn(row, field) ? undefined : Object.keys(row).find(isParent);
+    if (parent === undefined) continue;
+    const what = `an index takes only top-level fields, so ${JSON.stringify(field)} does not reach into ${JSON.stringify(parent)}`;
+    const advice =
+      "Copy the value into a top-level field, and index that one. A migration can do so for stored records";
+    throw tableError(tenant, recordKey, `${what}. ${advice}`);
+  }
+}
+
+/** Checks what can be checked without the record. Returns the CBOR of the changes, in which undefined removes a field. */
 export function checkChanges(tenant: Place, recordKey: string, changes: unknown): Uint8Array {
   const { table } = tenant;
   if (!isPlainObject(changes)) throw tableError(tenant, recordKey, "update needs an object with the fields to change");
+  const entries = Object.entries(changes);
+  for (const [field, value] of entries) {
+    if (value !== undefined) continue;
+    const advice = "To keep the stored value, leave the field out. To remove it, pass MISSING, which quorate exports";
+    throw tableError(tenant, recordKey, `update got undefined for ${JSON.stringify(field)}. ${advice}`);
+  }
   if (Object.hasOwn(changes, table.key) && changes[table.key] !== keyOfRecord(recordKey))
     throw tableError(tenant, recordKey, "update cannot change the key. Delete the record, and insert another");
+  const sent = Object.fromEntries(entries.map(([field, value]) => [field, value === MISSING ? undefined : value]));
+  const seen = new Set<unknown>();
+  for (const [field, value] of entries) {
+    const path = findAbsent(value, field, seen);
+    if (path === undefined) continue;
+    const advice = `It replaces all of ${JSON.stringify(field)}, so pass each value that must stay, and leave out the others`;
+    throw tableError(tenant, recordKey, `update got no value for ${JSON.stringify(path)}. ${advice}`);
+  }
   if (checksNothing(table.record))
     for (const index of demandsOf(table).indexes)
       for (const field of index.fields)
-        withPlace(tenant, recordKey, () => encodeField(index, field, fieldOf(changes, field)));
-  return encodeOrFail(tenant, recordKey, () => encodeCbor(changes));
+        withPlace(tenant, recordKey, () => encodeField(index, field, fieldOf(sent, field)));
+  return encodeOrFail(tenant, recordKey, () => encodeCbor(sent));
+}
+
+/** Returns the path of a field that is undefined or `MISSING` in these nested objects. */
+function findAbsent(value: unknown, path: string, seen: Set<unknown>): string | undefined {
+  if (!isPlainObject(value) || seen.has(value)) return undefined;
+  seen.add(value);
+  for (const [field, inner] of Object.entries(value)) {
+    const innerPath = `${path}.${field}`;
+    const found = inner === undefined || inner === MISSING ? innerPath : findAbsent(inner, innerPath, seen);
+    if (found !== undefined) return found;
+  }
+  return undefined;
 }
 
 /** The schema checks the whole record, but converts only what the caller has changed, and what it derives from that. */
@@ -101,21 +144,11 @@ export function replaceRecord(
   return encodeChecked(tenant, recordKey, keepStored(old, given, decodeRecord(bytes)!.row, onConverted) as Row);
 }
 
-/** Whether `replaceRecord` would keep something of `old` that the schema converts or drops. */
-export function keepsStored({ bytes, given }: Checked, old: Row): boolean {
-  const { row } = decodeRecord(bytes)!;
-  return !isSame(
-    keepStored(old, given, row, () => undefined),
-    row,
-  );
-}
-
-/** Returns a stored record as it is, and as the definition sees it: migrated, and perhaps with the defaults of its schema. */
+/** Returns a stored record as it is, and as the definition sees it: migrated, and with the defaults of its schema. */
 export function readRecord(
   tenant: Place,
   recordKey: string,
   bytes: Uint8Array,
-  addsDefaults: boolean = true,
 ): { readonly stored: Row; readonly shown: Row; readonly isMigrated: boolean } {
   const { table } = tenant;
   const record = decodeRecord(bytes);
@@ -131,7 +164,7 @@ export function readRecord(
     );
   const row = isMigrated ? stored : migrate(tenant, recordKey, decodeRecord(bytes)!.row, migration);
   if (row[table.key] !== key) throw badRecord(tenant, recordKey, "a migration has changed its key");
-  return { stored, shown: addsDefaults && !checksNothing(table.record) ? addDefaults(tenant, row) : row, isMigrated };
+  return { stored, shown: checksNothing(table.record) ? row : addDefaults(tenant, row), isMigrated };
 }
 
 /** Throws unless the definition has this migration, or it is empty. */
@@ -143,6 +176,7 @@ export function requireKnown(tenant: Place, recordKey: string, migration: string
 
 export function encodeChecked(tenant: Place, recordKey: string, row: Row): Uint8Array {
   const { indexes, migration } = demandsOf(tenant.table);
+  requireTopLevel(tenant, recordKey, row);
   for (const index of indexes)
     withPlace(tenant, recordKey, () => entryKeyOf({ ...index, id: 1, state: "built" }, recordKey, row));
   return encodeOrFail(tenant, recordKey, () => encodeRecord({ row, migration }));
@@ -181,6 +215,18 @@ function migrate(tenant: Place, recordKey: string, stored: Row, passed: string):
   }, stored);
 }
 
+/** A migration cannot be undone, and `update` would fail on a record that the schema does not accept. */
+export function requireValidMigrated(tenant: Place, recordKey: string, row: Row): void {
+  try {
+    validate(tenant.table.record, row, (complaint) => {
+      throw new TypeError(complaint);
+    });
+  } catch (error) {
+    const what = `the schema does not accept the migrated record (${reasonOf(error)})`;
+    throw badRecord(tenant, recordKey, `${what}. A schema that converts values must also accept its own output`);
+  }
+}
+
 function badRecord(tenant: Place, recordKey: string, why: string): Error {
   return tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED", "bad-record");
 }
@@ -191,7 +237,7 @@ function addDefaults(tenant: Place, row: Row): Row {
 }
 
 /** Returns null if the schema does not accept a stored record, as it need not if it has converted it. */
-export function tryToCheck({ table }: Place, row: Row): Row | null {
+function tryToCheck({ table }: Place, row: Row): Row | null {
   try {
     const result = table.record["~standard"].validate(row);
     return "then" in result || result.issues !== undefined ? null : (result.value as Row);

@@ -56,7 +56,10 @@ export interface StoredTenant {
   check(definition: UntypedTable, record: unknown): { readonly recordKey: string; readonly bytes: Uint8Array };
 }
 
-export type UntypedTable = TableDefinition<Row, string | number, string, Record<string, unknown>>;
+export type UntypedTable = TableDefinition<Row, string | number, string, Record<string, unknown>> & {
+  /** Its indexes are the stored ones. An operator must be able to repair a record even if they were a mistake. */
+  readonly isFromLayout?: true;
+};
 
 export async function readStoredTenant(
   q: Quorate,
@@ -110,6 +113,7 @@ function definitionOf(name: string, key: string, layout: Layout | null): Untyped
   const named = built.filter(({ kind }) => kind !== "plain");
   return {
     kind: "table",
+    isFromLayout: true,
     name,
     record: typed<Row>(),
     key,

@@ -21,15 +21,7 @@ import {
 } from "@quorate/kv";
 import { tenantPrefix } from "@quorate/ranges";
 import { COUNTING, type Numbering, Numbers } from "./numbers.ts";
-import {
-  applyChanges,
-  type Checked,
-  keepsStored,
-  keyOf,
-  readRecord,
-  replaceRecord,
-  requireKnown,
-} from "./record-values.ts";
+import { applyChanges, type Checked, keyOf, readRecord, replaceRecord, requireKnown } from "./record-values.ts";
 import { toOtherType } from "./selection.ts";
 import {
   demandsOf,
@@ -40,12 +32,8 @@ import {
   tableError,
   type Tenant,
   Unprepared,
-  warnOnce,
   withPlace,
 } from "./tenant.ts";
-
-const PUT_ADVICE =
-  "put was given a stored value, and the schema has converted it again or dropped it. To keep such values, use update";
 
 type Bytes = Uint8Array | null;
 /** Returns the next bytes of a record. Null is an absent one. */
@@ -83,17 +71,16 @@ export class TenantRecords {
 
   async get(key: unknown): Promise<Row | null> {
     const recordKey = keyOf(this.tenant, key);
-    const { isBasic } = demandsOf(this.tenant.table);
     this.#numbers.noteUse(recordKey, false);
     const bytes = await this.bytesOf(recordKey);
-    if (bytes !== null) return this.show(recordKey, bytes, isBasic);
-    await this.#explainAbsence(recordKey, isBasic);
+    if (bytes !== null) return this.show(recordKey, bytes);
+    await this.#explainAbsence(recordKey);
     return null;
   }
 
-  show(recordKey: string, bytes: Uint8Array, isBasic: boolean = false): Row {
+  show(recordKey: string, bytes: Uint8Array): Row {
     this.#shown.add(recordKey);
-    return readRecord(this.tenant, recordKey, bytes, !isBasic).shown;
+    return readRecord(this.tenant, recordKey, bytes).shown;
   }
 
   /** Returns a record after the writes that were made before this call. */
@@ -119,16 +106,12 @@ export class TenantRecords {
   put(checked: Checked): void {
     const { recordKey, bytes, given } = checked;
     const { tenant } = this;
-    const { isBasic } = demandsOf(tenant.table);
     const wasRead = this.#shown.has(recordKey);
     this.#write(recordKey, (before) => {
-      if (given === null || before === null || (isBasic && !wasRead)) return bytes;
+      if (given === null || before === null) return bytes;
       // A record that cannot be read must be replaceable.
       const old = tryToShow(tenant, recordKey, before);
-      if (old === null) return bytes;
-      if (!isBasic) return replaceRecord(tenant, checked, old, wasRead);
-      if (keepsStored(checked, old)) warnOnce(tenant, recordKey, "PUT", PUT_ADVICE);
-      return bytes;
+      return old === null ? bytes : replaceRecord(tenant, checked, old, wasRead);
     });
   }
 
@@ -236,11 +219,10 @@ export class TenantRecords {
     const records = keys.map(async (key) => {
       const before = await this.storedBytesOf(key);
       const after = await this.bytesOf(key).catch(async (error: unknown) => {
-        if (before === null) await this.#explainAbsence(key, false);
+        if (before === null) await this.#explainAbsence(key);
         throw error;
       });
-      if (before === null && after === null && this.#changes.get(key)!.length === 1)
-        await this.#explainAbsence(key, demandsOf(this.tenant.table).isBasic);
+      if (before === null && after === null && this.#changes.get(key)!.length === 1) await this.#explainAbsence(key);
       return { key, before, after };
     });
     const [stored, ...all] = await Promise.all([keys.length === 0 ? null : this.layout(), ...records]);
@@ -303,16 +285,14 @@ export class TenantRecords {
     await Promise.all(moves.map(check));
   }
 
-  /** Throws if a record is absent only because the key is the wrong field. Throws or warns if it has the wrong type. */
-  async #explainAbsence(recordKey: string, onlyWarns: boolean): Promise<void> {
+  /** Throws if a record is absent only because the key is the wrong field, or has the wrong type. */
+  async #explainAbsence(recordKey: string): Promise<void> {
     const other = toOtherType(keyOfRecord(recordKey));
     const otherKey = other === null ? "" : keyOf(this.tenant, other);
     // The result does not depend on the twin, so it is no part of the transaction, whose parts are limited.
     const [twin] = await Promise.all([otherKey === "" ? null : readerOf(this.tenant).get(otherKey), this.layout()]);
     if (twin === null || this.#changes.has(otherKey)) return;
-    const what = `the record has the key ${showKey(otherKey)}, which is a ${typeof other}`;
-    if (!onlyWarns) throw tableError(this.tenant, recordKey, what);
-    warnOnce(this.tenant, recordKey, "KEY_TYPE", what);
+    throw tableError(this.tenant, recordKey, `the record has the key ${showKey(otherKey)}, which is a ${typeof other}`);
   }
 }
 

@@ -202,7 +202,7 @@ async function fillIndex(tenant: Tenant, wanted: IndexShape): Promise<void> {
 /** An index shows what is stored, so a record gets the default of an indexed field now. Returns its entry. */
 function storeDefaults(records: TenantRecords, index: StoredIndex, { key, value }: KvEntry): string | null {
   const { tenant } = records;
-  const { stored, shown } = readRecord(tenant, key, value, !demandsOf(tenant.table).isBasic);
+  const { stored, shown } = readRecord(tenant, key, value);
   const lacksDefault = (field: string): boolean =>
     fieldOf(stored, field) === undefined && fieldOf(shown, field) !== undefined;
   const isRewritten = index.fields.some(lacksDefault);

@@ -1,6 +1,6 @@
 /** One tenant as a definition sees it, and the errors about it. */
 import type { TableDefinition } from "@quorate/app";
-import { type Code, isFirstWarning, Knob, QuorateError, type Reason, REASONS, warn } from "@quorate/base";
+import { type Code, Knob, QuorateError, type Reason, REASONS } from "@quorate/base";
 import {
   BadField,
   decodeLayout,
@@ -41,16 +41,11 @@ export interface Tenant extends Place {
 export interface Demands {
   readonly indexes: readonly IndexShape[];
   readonly unique: readonly (readonly string[])[];
-  /** The indexed fields whose names look like paths. */
+  /** The indexed fields whose names may be meant as paths. See `requireTopLevel`. */
   readonly dotted: readonly string[];
   readonly migrations: readonly string[];
   /** The last of them, or an empty text. */
   readonly migration: string;
-  /**
-   * Whether it has neither named indexes nor migrations. Reads then return records as they are stored, `put` stores what
-   * the schema returns, and a likely mistake causes only a warning.
-   */
-  readonly isBasic: boolean;
 }
 
 /** Clients read the layout as a range, because replicas may block a commit that has read it as one key (table rule 4). */
@@ -66,9 +61,8 @@ export function demandsOf(table: AnyTable): Demands {
     });
     const unique = indexes.filter(({ kind }) => kind === "unique").map(({ fields }) => fields);
     const migrations = Object.keys(table.migrations ?? {});
-    const isBasic = table.named === undefined && table.migrations === undefined;
-    const dotted = table.indexes.flat().filter((field) => field.includes("."));
-    demands.set(table, { indexes, unique, dotted, migrations, migration: migrations.at(-1) ?? "", isBasic });
+    const dotted = ("isFromLayout" in table ? [] : table.indexes.flat()).filter((field) => field.includes("."));
+    demands.set(table, { indexes, unique, dotted, migrations, migration: migrations.at(-1) ?? "" });
   }
   return demands.get(table)!;
 }
@@ -121,17 +115,6 @@ export function tableError(
   const detail = { table: table.name, tenant, ...(recordKey === "" ? {} : { key: keyOfRecord(recordKey) }) };
   const message = `${namePlace(table.name, tenant, recordKey)}: ${what}.`;
   return new QuorateError(code, "not-applied", message, detail, null, undefined, reason);
-}
-
-/** The code of a warning ends with its topic. */
-type Topic = "KEY_TYPE" | "VALUE_TYPE" | "CURSOR" | "PUT" | "GAP" | "MIGRATION" | "WIDE_LOOKUP" | "NESTED_FIELD";
-
-/** Warns once for each table, topic and field. */
-export function warnOnce(tenant: Place, recordKey: string, topic: Topic, what: string, field: string = ""): void {
-  const code = `QUORATE_TABLE_${topic}`;
-  if (!isFirstWarning(`${code} ${tenant.table.name} ${field}`)) return;
-  const { message } = tableError(tenant, recordKey, what);
-  warn(Object.assign(new Error(message), { name: "QuorateWarning", code }));
 }
 
 /** Runs `encode`, and gives a `BadField` its place. */

@@ -10,11 +10,9 @@ import {
   type Row,
   uniquePartOf,
 } from "@quorate/kv";
-import { encodeChecked, readRecord, tryToCheck } from "./record-values.ts";
-import { demandsOf, type Place, tableError, warnOnce, withPlace } from "./tenant.ts";
+import { encodeChecked, readRecord, requireTopLevel, requireValidMigrated } from "./record-values.ts";
+import { demandsOf, type Place, tableError, withPlace } from "./tenant.ts";
 
-const SCHEMA_ADVICE =
-  "the schema does not accept the migrated record, so an update that leaves the invalid field will fail";
 const utf8 = new TextEncoder();
 
 /** Whether an error says that a record does not fit the definition, so that a repetition would fail again. */
@@ -32,7 +30,8 @@ export function withAdvice(error: unknown, advice: string): unknown {
 /** Throws for a record with a value that the index cannot have. */
 export async function tryIndex(tenant: Place, index: IndexShape): Promise<void> {
   for await (const { key, value } of tenant.keyspace.scan({ prefix: RECORDS }, tenant.options)) {
-    const { shown } = readRecord(tenant, key, value, !demandsOf(tenant.table).isBasic);
+    const { shown } = readRecord(tenant, key, value);
+    requireTopLevel(tenant, key, shown);
     withPlace(tenant, key, () => entryKeyOf({ ...index, id: 1, state: "building" }, key, shown));
   }
 }
@@ -90,14 +89,13 @@ function uniquePartsOf(tenant: Place, recordKey: string, bytes: Uint8Array): Rea
 }
 
 function convert(tenant: Place, recordKey: string, bytes: Uint8Array): Row {
-  const { shown, isMigrated } = readRecord(tenant, recordKey, bytes, !demandsOf(tenant.table).isBasic);
+  const { shown, isMigrated } = readRecord(tenant, recordKey, bytes);
   const converted = encodeChecked(tenant, recordKey, shown);
   if (converted.length > KV_LIMITS.valueBytesMax) {
     const why = `it would have ${converted.length} bytes, and ${KV_LIMITS.valueBytesMax} are allowed`;
     throw tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED", "bad-record");
   }
-  // This is only a warning, because a schema that converts values may refuse its own output.
-  if (!isMigrated && tryToCheck(tenant, shown) === null) warnOnce(tenant, recordKey, "MIGRATION", SCHEMA_ADVICE);
+  if (!isMigrated) requireValidMigrated(tenant, recordKey, shown);
   return decodeRecord(converted)!.row;
 }
 

@@ -1,4 +1,5 @@
 /** What `q.table` and `tx.table` return. */
+import type { MISSING, TableRange } from "@quorate/app";
 import type { CallOptions } from "@quorate/machine";
 
 export interface TablePageOptions {
@@ -16,21 +17,14 @@ export interface TablePage<Row> {
   readonly next: string;
 }
 
-/** Above or from a value, and below or up to another. Records that lack the field match no bound. */
-export interface TableBounds<Value> {
-  readonly gt?: Value | undefined;
-  readonly gte?: Value | undefined;
-  readonly lt?: Value | undefined;
-  readonly lte?: Value | undefined;
-}
-
-/** Values for the first fields of an index, and perhaps bounds for the next. Null stands for a missing value. */
+/** Values for the first fields of an index, and perhaps a `range` for the next. `MISSING` matches an absent value or null. */
 export type TableWhere<Row, Fields> = Fields extends readonly [infer First extends keyof Row, ...infer Rest]
-  ? | ({ readonly [Field in First]?: TableBounds<NonNullable<Row[First]>> } & {
+  ? | ({ readonly [Field in First]?: TableRange<NonNullable<Row[First]>> } & {
         readonly [Field in Rest[number] & string]?: never;
       })
     | ({
-        readonly [Field in First]-?: Exclude<Row[First], undefined> | (undefined extends Row[First] ? null : never);
+        readonly [Field in First]-?:
+          NonNullable<Row[First]> | (Row[First] extends NonNullable<Row[First]> ? never : typeof MISSING);
       } & TableWhere<Row, Rest>)
   : unknown;
 
@@ -57,7 +51,7 @@ export interface TableHandle<Row, Key, Indexed, Done = Promise<void>, Named = un
   getMany(keys: readonly Key[]): Promise<(Row | null)[]>;
   /**
    * Returns the first record with these values in the first fields of an index, or null. A unique index needs all its
-   * fields. Bounds and null are refused, so the values may come from a request.
+   * fields.
    */
   first<Name extends keyof Named & string>(
     index: Name,
@@ -65,36 +59,46 @@ export interface TableHandle<Row, Key, Indexed, Done = Promise<void>, Named = un
       readonly [Field in Extract<Named[Name], readonly unknown[]>[number] & keyof Row]?: NonNullable<Row[Field]>;
     },
   ): Promise<Row | null>;
-  /** Selects records by an index. An object acts as bounds, so use `first` for unchecked input. This call sends nothing. */
+  /** Selects records by an index. A value matches only itself, so it may come from a request. This call sends nothing. */
   query<Name extends keyof Named & string>(
     index: Name,
     where?: TableWhere<Row, Named[Name]>,
   ): Done extends void ? TableQuery<Row> : LiveTableQuery<Row>;
-  /** Selects all records, or those whose keys are within `bounds`. This call sends nothing. */
-  all(bounds?: TableBounds<Key>): Done extends void ? TableQuery<Row> : LiveTableQuery<Row>;
+  /** Selects all records, or those whose keys are within a `range`. This call sends nothing. */
+  all(keys?: TableRange<Key>): Done extends void ? TableQuery<Row> : LiveTableQuery<Row>;
   /** Short for `all().page(options)`. */
   list(options?: TablePageOptions): Promise<TablePage<Row>>;
   /** Reads one page of the records whose `field` is `value`, by the first index that begins with this field. */
   find<Field extends Indexed & keyof Row>(
     field: Field,
-    value: NonNullable<Row[Field]>,
+    value: NonNullable<Row[Field]> | TableRange<NonNullable<Row[Field]>> | typeof MISSING,
     options?: TablePageOptions,
   ): Promise<TablePage<Row>>;
   /** Counts the records that `find` selects. */
-  count<Field extends Indexed & keyof Row>(field: Field, value: NonNullable<Row[Field]>): Promise<number>;
+  count<Field extends Indexed & keyof Row>(
+    field: Field,
+    value: NonNullable<Row[Field]> | TableRange<NonNullable<Row[Field]>> | typeof MISSING,
+  ): Promise<number>;
   /** Adds a record. Fails with the reason `record-exists` if its key is taken. */
   insert(record: Row): Done;
-  /** Sets some fields, and removes those that are undefined. Fails with the reason `record-missing` without a record. */
+  /**
+   * Sets some fields, and removes those that are `MISSING`. It refuses `undefined`. Without a record, it fails with the
+   * reason `record-missing`.
+   */
   update(
     key: Key,
-    changes: { readonly [Field in keyof Row]?: Row[Field] | (undefined extends Row[Field] ? undefined : never) },
+    changes: {
+      readonly [Field in keyof Row]?:
+        Exclude<Row[Field], undefined> | (undefined extends Row[Field] ? typeof MISSING : never);
+    },
   ): Done;
   /** Adds a record, or replaces the one with the same key. */
   put(record: Row): Done;
   delete(key: Key): Done;
   /**
-   * Returns 1, 2, 3 and so on. A transaction that fails uses no number. A number that is the key of a record is skipped,
-   * unless the same transaction goes on to write to this tenant, and does not use the number as a key.
+   * Returns the tenant's next number, from 1 on. A transaction that fails uses no number. If the number is the key of a
+   * record, a call outside a transaction skips it, and so does a transaction that uses it as a key. A transaction that
+   * does not go on to write to this tenant is then refused.
    */
   nextNumber(): Promise<number>;
 }

@@ -41,8 +41,7 @@ export async function* watchPage(
   try {
     let shown: ReadPage | null = null;
     for await (const page of findSharedPage(tenant, selection, paging).follow(stop.signal)) {
-      if (shown === null || !isSamePage(shown, page))
-        yield showPage(new TenantRecords(tenant, readerOf(tenant)), selection, page);
+      if (shown === null || !isSamePage(shown, page)) yield showPage(new TenantRecords(tenant, readerOf(tenant)), page);
       shown = page;
     }
   } catch (error) {
@@ -76,7 +75,7 @@ function findSharedPage(tenant: Tenant, selection: Selection, paging: TablePageO
     withPreparation(async () => {
       const reading = { ...tenant, options: own };
       const page = await readPageDirectly(reading, selection, paging, earlier);
-      if (!earlier?.stored.length) await checkPageTypes(reading, selection, after, page, true);
+      if (!earlier?.stored.length) await checkPageTypes(reading, selection, after, page);
       return page;
     });
   if (!pages.has(id)) pages.set(id, new SharedPage(keyspace, read, options, () => pages.delete(id)));

@@ -1,11 +1,14 @@
 /** Notices a query whose value or cursor has another type than the stored values, as after a URL, a form or JSON. */
-import { MISSING, splitFields } from "@quorate/kv";
+import { isFirstWarning, warn } from "@quorate/base";
+import { type IndexShape, NO_FIELD, oldEntryKeyOf, RECORDS, splitFields } from "@quorate/kv";
 import { readPageDirectly } from "./read-directly.ts";
 import { findSource, type ReadPage } from "./read-selection.ts";
+import { readRecord, requireTopLevel } from "./record-values.ts";
 import { listTwins, type Selection, type Twin } from "./selection.ts";
-import { type AnyTable, readerOf, tableError, type Tenant, warnOnce } from "./tenant.ts";
-import { TenantRecords } from "./tenant-records.ts";
+import { type AnyTable, demandsOf, readerOf, tableError, type Tenant } from "./tenant.ts";
+import { rowOf, TenantRecords } from "./tenant-records.ts";
 
+const VALUE_TYPE = "QUORATE_TABLE_VALUE_TYPE";
 /** By the first letter of an encoded value. */
 const TYPES: Readonly<Record<string, string>> = { b: "boolean", d: "Date", n: "number", s: "string" };
 
@@ -17,30 +20,35 @@ export async function checkPageTypes(
   selection: Selection,
   after: string | undefined,
   { stored, next, neighbors }: ReadPage,
-  onlyWarns: boolean = false,
 ): Promise<void> {
-  if (after) checkCursor(tenant, selection, after, stored[0]?.[0] ?? neighbors?.[0]);
-  else if (stored.length === 0 && next === "") await explainEmpty(tenant, selection, neighbors, onlyWarns);
+  if (after) await checkCursor(tenant, selection, after, stored[0]?.[0] ?? neighbors?.[0]);
+  else if (stored.length === 0 && next === "") await explainEmpty(tenant, selection, neighbors);
 }
 
 /**
- * Throws if records match the same value in another type. Warns if a field has only values of other types. The result
- * does not depend on these reads, so they are not part of a transaction.
+ * Throws if records match the same value in another type. Warns if a field has only values of other types:
+ * that is no error, since a field may take several types. The result does not depend on these reads, so they are not part of a transaction.
  */
 export async function explainEmpty(
   tenant: Tenant,
   selection: Selection,
   neighbors: readonly string[] | null,
-  onlyWarns: boolean = false,
 ): Promise<void> {
   const checkTwin = async ({ selection: twin, field, type }: Twin): Promise<void> => {
     if ((await readPageDirectly(tenant, twin, { limit: 1 })).stored.length === 0) return;
     const what = `nothing matches, but some records would if the value of ${JSON.stringify(field)} were a ${type}`;
-    if (!selection.isBasic && !onlyWarns) throw tableError(tenant, "", what);
-    warnOnce(tenant, "", "VALUE_TYPE", what, field);
+    throw tableError(tenant, "", `${what}. Convert the value`);
   };
   await Promise.all(listTwins(tenant, selection).map(checkTwin));
+  await checkPaths(tenant, selection);
   await compareWithNeighbors(tenant, selection, neighbors);
+}
+
+/** A stored index whose field was meant as a path has no values, so no query finds anything. One record shows that. */
+async function checkPaths(tenant: Tenant, { index }: Selection): Promise<void> {
+  if (!index?.fields.some((field) => demandsOf(tenant.table).dotted.includes(field))) return;
+  const [first] = (await readerOf(tenant).range({ prefix: RECORDS }, { limit: 1 })).entries;
+  if (first !== undefined) requireTopLevel(tenant, first.key, readRecord(tenant, first.key, first.value).shown);
 }
 
 /** Values sort by type first. So if any value has the type of the query, one of its two neighbors does. */
@@ -64,8 +72,9 @@ async function compareWithNeighbors(
       continue;
     }
     const other = all.map((each) => typeOf(each[at])).find(Boolean);
-    const what = `nothing matches, and the query has a ${type} for ${JSON.stringify(field)}, where records have a ${other}`;
-    if (other !== undefined) warnOnce(tenant, "", "VALUE_TYPE", `${what}. Convert the value`, field);
+    if (other === undefined || !isFirstWarning(`${VALUE_TYPE} ${table.name} ${field}`)) continue;
+    const what = `no record has a ${type} in ${JSON.stringify(field)}, which a query asks for. Records have a ${other} there`;
+    warn(Object.assign(new Error(tableError(tenant, "", what).message), { name: "QuorateWarning", code: VALUE_TYPE }));
   }
 }
 
@@ -80,20 +89,32 @@ async function readNeighbors(tenant: Tenant, selection: Selection): Promise<read
   return pages.flatMap(({ entries }) => entries.map(({ key }) => key));
 }
 
-/** A cursor does not name its index, and its form must not change, because programs store cursors. */
-function checkCursor(tenant: Tenant, { index, fixed }: Selection, after: string, nearest: string | undefined): void {
+/**
+ * Refuses a cursor of another index. A cursor does not name its index, and its form must not change, because programs
+ * store cursors. A change of type is only a hint, since a field may take several types, so the cursor's record decides.
+ */
+async function checkCursor(
+  tenant: Tenant,
+  { index, fixed }: Selection,
+  after: string,
+  nearest: string | undefined,
+): Promise<void> {
   const field = index?.fields[fixed.length];
   if (field === undefined || nearest === undefined) return;
   const [given, stored] = [typeOf(after), typeOf(valuesOf(nearest)[fixed.length])];
   if (given === undefined || stored === undefined || given === stored) return;
-  const what = `"after" has a ${given} for ${JSON.stringify(field)}, where records have a ${stored}`;
-  warnOnce(tenant, "", "CURSOR", `${what}. Pass only the "next" of the same query`);
+  const recordKey = RECORDS + splitFields(after)!.at(-1)!;
+  const row = rowOf((await readerOf(tenant).get(recordKey))?.value ?? null);
+  const hasCursor = (shape: IndexShape): boolean =>
+    oldEntryKeyOf({ ...shape, id: 1, state: "built" }, recordKey, row)?.endsWith(after) === true;
+  if (!hasCursor(index!) && demandsOf(tenant.table).indexes.some(hasCursor))
+    throw tableError(tenant, "", '"after" comes from another index. Pass only the "next" of the same query');
 }
 
 function valuesOf(place: string): readonly string[] {
   return splitFields(place.replace(/^(?:index\/\d+|record)\//u, "")) ?? [];
 }
 
-function typeOf(encoded: string = MISSING): string | undefined {
+function typeOf(encoded: string = NO_FIELD): string | undefined {
   return TYPES[encoded.charAt(0)];
 }
