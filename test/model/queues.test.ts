@@ -118,7 +118,7 @@ class QueuesModel {
   async addBadly(caller: Caller, name: string): Promise<void> {
     const [queue, data] = [caller.client.queue(definitions[name]), { number: -1, content: null }];
     await assert.rejects(queue.add({ number: "1" }), { code: "BAD_OPTION" });
-    const lossy = { number: -1, content: [new Set()] };
+    const lossy = { number: -1, content: [[new Set(), new Date(0), Uint8Array.of(1)][this.#jobs.length % 3]] };
     await assert.rejects(queue.add(lossy), /JSON cannot keep/u);
     await assert.rejects(
       caller.client.transact((tx) => tx.queue(definitions[name]).add(lossy)),

@@ -140,6 +140,7 @@ export {
   flawOfProperty,
   VALUE_DEPTH_MAX,
 } from "./value/flaws.ts";
+export { findJobChange } from "./value/job-change.ts";
 export { findJsonLoss } from "./value/json-loss.ts";
 export { isObject, keyOfPart, partsOf, withParts } from "./value/parts.ts";
 export { checkState, type KnownContainers, type PrepareMap, prepareState, prepareValue } from "./value/prepare.ts";

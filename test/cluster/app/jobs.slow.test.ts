@@ -15,18 +15,22 @@ const VALUES = {
   "an instance of Set": () => new Set(["ann"]),
   "an instance of Map": () => new Map(),
   "an instance of Error": () => new Error("lost"),
-  "an invalid Date": () => new Date(NaN),
+  "an instance of Point": () => new Point(),
+  "an instance of URL": () => new URL("http://a/"),
+  "a Date": () => new Date(0),
+  "a typed array": () => Uint8Array.of(7),
+  "a typed array or a Buffer": () => Buffer.from("a"),
+  undefined: () => undefined,
   "a bigint": () => 1n,
   "a function": () => () => 1,
   NaN: () => NaN,
   "-Infinity": () => -Infinity,
   kept: () => ({
-    date: new Date(0),
-    url: new URL("http://a/"),
+    date: new Date(0).toISOString(),
     absent: undefined,
     bare: Object.create(null),
-    points: [new Point(), undefined],
-    bytes: [Buffer.from("a"), Uint8Array.of(7)],
+    points: [{ ...new Point() }, null],
+    bytes: Buffer.from("a").toString("base64"),
   }),
 };
 const jobOf = (kind) => ({ to: [VALUES[kind]()] });
@@ -42,7 +46,7 @@ const keysIn = async (q) => (await collect(q.kv.scan({ prefix: QUEUES_PREFIX }))
 const sleep = (q, ms) => new Promise((resolve) => q.process.clock.after(ms, resolve));
 const QUICK = { retryMs: 10, onFailed() {} };
 
-test("all ways to add a job refuse what JSON would lose, and name its place", async (t) => {
+test("all ways to add a job refuse what JSON would change, and name its place", async (t) => {
   const { q, world } = await startApp(t, { mails, senders });
   const ways = [
     { code: "BAD_OPTION", add: (kind) => q.queue(mails).add(jobOf(kind)) },
@@ -57,11 +61,7 @@ test("all ways to add a job refuse what JSON would lose, and name its place", as
   }
   await assert.rejects(q.queue(mails).add(cycle), { code: "BAD_OPTION", message: /circular/ });
   while ((await dataIn(q, "mails")).length < ways.length) await world.sleep(50);
-  const [points, bytes] = [
-    [{ x: 1 }, null],
-    [{ type: "Buffer", data: [97] }, { 0: 7 }],
-  ];
-  const arrived = { to: [{ date: "1970-01-01T00:00:00.000Z", url: "http://a/", bare: {}, points, bytes }] };
+  const arrived = { to: [{ date: "1970-01-01T00:00:00.000Z", bare: {}, points: [{ x: 1 }, null], bytes: "YQ==" }] };
   assert.deepEqual(await dataIn(q, "mails"), [arrived, arrived, arrived, arrived]);
 
   const options = { key: "k" };

@@ -265,7 +265,7 @@ test("the recipes run under faults, and a seed repeats their random choices", as
     clients: [client, client],
     invariants: [
       async (q) => {
-        assert.equal(await Promise.resolve("SIGUSR2").then(jobQueue(q, "mails").retryFailed), 0);
+        assert.equal(await jobQueue(q, "mails").retryFailed(), 0);
         const sent = await Promise.all([1, 2].map(async (data) => (await q.kv.get(`sent/${data}`))?.text));
         assert.deepEqual(sent, ["1", "1"]);
         assert.deepEqual(runs.sort(), ["boss", "boss", "grant", "grant", "report"]);

@@ -16,7 +16,7 @@ export interface QueueAddOptions {
 
 /** A queue in a transaction or in a method of a room. The job is added exactly once, soon after the commit. */
 export interface DeferredQueue<Data> {
-  /** @param data - at most 32 KiB of JSON. */
+  /** @param data - at most 32 KiB of JSON. A value that JSON would change, such as a `Date`, is refused. */
   add(data: Data, options?: QueueAddOptions): void;
 }
 
@@ -35,6 +35,7 @@ export function queue<Data>(definition: {
   readonly job: Schema<unknown, Data>;
 }): QueueDefinition<Data> {
   const fail = checkDefinition("queue", definition, ["name", "job"]);
+  if (arguments[1] !== undefined) fail("it takes one argument, as in queue({ name, job })");
   if (!isSchema(definition.job)) fail('"job" must be a Standard Schema, or typed<Job>()');
   return { kind: "queue", ...definition };
 }

@@ -1,6 +1,6 @@
 /** The clients of an application's queues. The jobs are those of `jobQueue`; this adds completions in transactions. */
 import { type AppCall, type DeferredQueue, JOB_ROOMS, type QueueDefinition, validate } from "@quorate/app";
-import { argument, asWrite, encodeCbor, findJsonLoss, QuorateError, warn } from "@quorate/base";
+import { argument, asWrite, encodeCbor, findJobChange, findJsonLoss, QuorateError, warn } from "@quorate/base";
 import { type Keyspace, KvError } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { isTransient } from "../recipes/holding.ts";
@@ -17,20 +17,30 @@ export const ENDINGS_KEYSPACE = "quorate.jobs";
 const COMPLETED = "completed";
 const FAILED = "failed";
 const JOB_LENGTH_MAX = 32 << 10;
-const ADD_ARGUMENTS = asWrite({ options: argument.options({ dueDateMs: argument.wholeNumber(0) }) });
+const ADD_ARGUMENTS = asWrite({
+  data: argument.anything,
+  options: argument.options({ dueDateMs: argument.wholeNumber(0) }),
+});
+/** `jobQueue` checks the values. */
+const QUEUE_ARGUMENTS = {
+  add: { data: argument.anything, options: argument.anything },
+  cancel: { key: argument.anything, options: argument.anything },
+  work: { handle: argument.callback, options: argument.anything },
+  retryFailed: { options: argument.anything },
+};
 
 export function queueClient<Data>(quorate: Quorate, queue: QueueDefinition<Data>): Queue<Data> {
   const jobs = jobQueue<Data>(quorate, queue.name);
-  return {
+  const client: Queue<Data> = {
     add: async (data, options) => void (await jobs.add(checkJob(queue, data), options)),
     cancel: (key, options) => jobs.cancel(key, options),
     work: async (handle, options) => {
-      argument.checkArguments("queue.work", { handle: argument.callback }, [handle]);
       const endings = quorate.tenants(ENDINGS_KEYSPACE).at(queue.name);
       return runWorker(quorate, queue.name, new CompletingRunner(quorate, endings, handle), options);
     },
     retryFailed: (options) => jobs.retryFailed(options),
   };
+  return argument.withCheckedArguments("queue", client, QUEUE_ARGUMENTS);
 }
 
 /** A transaction cannot write to `kv`, which has the queues. So it calls a room, whose effect adds the job. */
@@ -43,10 +53,10 @@ export function deferredQueue<Data>(
     add(data, options = {}) {
       if ((options as { readonly key?: unknown } | null)?.key !== undefined)
         throw misuse(`queue "${queue.name}": a job in a transaction cannot have a key. Add it with q.queue.`);
-      argument.checkArguments("queue.add", ADD_ARGUMENTS, [options]);
+      argument.checkArguments("queue.add", ADD_ARGUMENTS, arguments);
       const job = checkJob(queue, data);
-      const loss = findJsonLoss(job);
-      if (loss !== "") throw misuse(`queue "${queue.name}": ${loss}.`);
+      const change = findJobChange(job);
+      if (change !== "") throw misuse(`queue "${queue.name}": ${change}.`);
       if (JSON.stringify(job).length > JOB_LENGTH_MAX)
         throw misuse(`queue "${queue.name}": in a transaction, a job must be at most 32 KiB of JSON.`);
       const { dueDateMs } = options;
@@ -94,7 +104,8 @@ class CompletingRunner<Data> implements JobRunner<Data> {
 
   async run(job: Job<Data>, signal: AbortSignal, key: string): Promise<typeof COMMITTED | null> {
     let completion: Promise<void> | undefined;
-    const complete: QueueJob<Data>["complete"] = (run) => {
+    const complete: QueueJob<Data>["complete"] = (run, ...more: readonly unknown[]) => {
+      argument.checkArguments("complete", { run: argument.callback }, [run, ...more]);
       if (completion !== undefined) throw misuse("complete: it may be called only once for a job.");
       completion = this.#complete(key, run, signal);
       // The handler may not await it. The job must not end before it, and fails with it.

@@ -1,4 +1,4 @@
-import { argument, asWrite, errorAfterWorkBegan, findJsonLoss, QuorateError, warn } from "@quorate/base";
+import { argument, asWrite, errorAfterWorkBegan, findJobChange, QuorateError, warn } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
 import { type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
@@ -32,7 +32,7 @@ export interface AddJobOptions extends CallOptions {
 export interface JobQueue<T> {
   /**
    * Adds a job, and returns its number. When the promise resolves, a majority of the nodes has the
-   * job on disk. A job whose data JSON would lose, such as one with a `Set`, is refused.
+   * job on disk. A job that JSON would change, such as one with a `Date` or bytes, is refused.
    */
   add(data: T, options?: AddJobOptions): Promise<number>;
   /**
@@ -45,12 +45,8 @@ export interface JobQueue<T> {
    * outages and lost sessions.
    */
   work(handle: JobHandler<T>, options?: WorkOptions): Promise<void>;
-  /**
-   * Puts the jobs that failed too often back into the queue. Returns their number. The time limit applies to each job.
-   *
-   * @param options - a number or text is ignored, so that this method can be a listener, for instance of a signal.
-   */
-  retryFailed(options?: CallOptions | number | string): Promise<number>;
+  /** Puts the jobs that failed too often back into the queue. Returns their number. The time limit applies to each job. */
+  retryFailed(options?: CallOptions): Promise<number>;
 }
 
 /**
@@ -84,7 +80,7 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
     }),
     cancel: { key: KEY_RULE, options: argument.options(CALL_OPTIONS) },
     work: { handle: argument.callback, options: argument.anything },
-    retryFailed: asWrite({ options: (value) => (isOptions(value) ? RETRY_OPTIONS(value) : "") }),
+    retryFailed: asWrite({ options: argument.options(CALL_OPTIONS) }),
   });
 }
 
@@ -97,11 +93,6 @@ const WORK_OPTIONS = argument.options({
   signal: argument.abortSignal,
   onFailed: argument.callback,
 });
-const RETRY_OPTIONS = argument.options(CALL_OPTIONS);
-
-function isOptions(value: unknown): value is CallOptions {
-  return typeof value === "object" && value !== null;
-}
 
 class KvJobQueue<T> implements JobQueue<T> {
   readonly #quorate: Quorate;
@@ -116,8 +107,8 @@ class KvJobQueue<T> implements JobQueue<T> {
 
   async add(data: T, options: AddJobOptions = {}): Promise<number> {
     const { delayMs = 0, dueDateMs, key, operations = [] } = options;
-    const loss = findJsonLoss(data);
-    if (loss !== "") throw new QuorateError("BAD_OPTION", "not-applied", `queue "${this.#name}": ${loss}.`);
+    const change = findJobChange(data);
+    if (change !== "") throw new QuorateError("BAD_OPTION", "not-applied", `queue "${this.#name}": ${change}.`);
     // The caller may change the data while this call waits.
     const json = JSON.stringify(data);
     if (delayMs > 0 && dueDateMs !== undefined)
@@ -170,8 +161,7 @@ class KvJobQueue<T> implements JobQueue<T> {
     return runWorker<T>(this.#quorate, this.#name, { run: (job, signal) => handle(job, signal) }, options);
   }
 
-  async retryFailed(given?: unknown): Promise<number> {
-    const options = callOptionsOf(isOptions(given) ? given : {});
+  async retryFailed(options: CallOptions = {}): Promise<number> {
     const { kv } = this.#quorate;
     let count = 0;
     for await (const record of scanPresent(kv, this.#keys.failedJobsPrefix, options)) {
