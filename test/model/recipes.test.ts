@@ -47,6 +47,7 @@ const COMMANDS = {
   resign: [2],
   depose: [1],
   oncePer: [4, fc.constantFrom(0, 0, 280_000, 530_000, 545_000), fc.constantFrom(0, 0, 60), fate, conduct],
+  oncePerEarly: [1, conduct],
   limit: [8, fc.constantFrom("mail", "mail", "mails"), flag, fc.constantFrom(1, 1, 3)],
   giveUpLimit: [1],
   announce: [4, service, fc.constantFrom("h:1", "h:10", "h:2", "g/1")],
@@ -74,6 +75,7 @@ function startRecipes(run: Run) {
     resign: ({ client }: Caller) => leaders.resign(client),
     depose: () => leaders.depose(),
     oncePer: (caller: Caller, ...rest) => caller.shield(() => periods.call(...rest)),
+    oncePerEarly: (caller: Caller, manner) => caller.shield(() => periods.callEarly(manner)),
     limit({ client }: Caller, name: string, waits: boolean, count: number) {
       for (let index = 0; index < count; index++) rates.ask(client, name, waits);
     },

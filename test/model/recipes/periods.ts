@@ -6,7 +6,8 @@ import { goesOn, type Scene, SESSION_TTL_MS, sleep, TAKEOVER_MS, type Work } fro
 
 const NAME = "periodic";
 const PERIOD_MS = 600_000;
-const DUE_MS = 0.9 * PERIOD_MS;
+const MARGIN_MS = 0.1 * PERIOD_MS;
+const DUE_MS = PERIOD_MS - MARGIN_MS;
 
 type Fate = "succeeds" | "throws" | "dies" | "loses its lock" | "is revoked" | "is closed";
 
@@ -75,19 +76,28 @@ export class Periods {
     await client.close();
   }
 
+  /** Each call comes as early as the margin allows, if the run before it was on time. */
+  async callEarly(conduct: Conduct): Promise<void> {
+    for (let count = 0; count < 5; count++) await this.call(DUE_MS + 5_000, 0, "succeeds", conduct);
+  }
+
   #judgeRun(call: Call): void {
-    for (const { work, counts, beganMs, aheadMs } of this.#calls) {
-      assert.ok(work === undefined || !goesOn(work), "two runs overlap");
-      assert.ok(
-        !counts || this.#scene.nowMs + call.aheadMs - beganMs - aheadMs >= DUE_MS,
-        "a job runs twice in a period",
-      );
+    for (const { work } of this.#calls) assert.ok(work === undefined || !goesOn(work), "two runs overlap");
+    const runs = this.#calls.filter(({ counts }) => counts).toSorted((a, b) => b.jobBeganMs! - a.jobBeganMs!);
+    for (const [index, { beganMs, aheadMs }] of runs.entries()) {
+      const passedMs = this.#scene.nowMs + call.aheadMs - beganMs - aheadMs;
+      assert.ok(passedMs >= DUE_MS, "a job runs twice in a period");
+      // That run may have been late, and this one may be early.
+      assert.ok(passedMs >= (index + 1) * PERIOD_MS - 2 * MARGIN_MS, "the margin adds up");
     }
   }
 
   #explainsRefusal(call: Call): boolean {
+    const runs = this.#calls.filter(({ counts, work }) => counts !== false && work !== undefined);
+    // Any run but the first may have used the margin already.
+    const dueMs = runs.length > 1 ? PERIOD_MS : DUE_MS;
     const isRecent = ({ counts, jobBeganMs, aheadMs }: Call) =>
-      counts !== false && call.beganMs + call.aheadMs - jobBeganMs! - aheadMs < DUE_MS;
+      counts !== false && call.beganMs + call.aheadMs - jobBeganMs! - aheadMs < dueMs;
     const isCalm = !this.#scene.isShaken(this.#scene.admin, call.beganMs - TAKEOVER_MS);
     const mayHaveLock = ({ freedMs, beganMs }: Call) =>
       Math.min(freedMs, isCalm ? beganMs + 2 * TAKEOVER_MS : Infinity) >= call.beganMs;

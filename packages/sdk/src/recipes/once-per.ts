@@ -6,19 +6,27 @@ import type { Quorate } from "../connection.ts";
 import { checkCalendar, parseCalendar } from "./calendar.ts";
 import type { Calendar } from "./calendar-types.ts";
 import { HoldingGuard, holdLimitOf } from "./holding.ts";
+import { QUORATE_RULE } from "./name-rule.ts";
 import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
 import { toolsOf } from "./tools.ts";
 
 /** `delayMs` goes to the lock, which checks it. */
 const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything, holdMsMax: argument.duration });
+const CALENDAR = argument.knownFields({ cron: argument.text(1, 256), timeZone: argument.text(1, 256) });
+const PERIOD_ARGUMENTS = signatureWith({ periodMs: argument.wholeNumber(PERIOD_MS_MIN) });
+const CALENDAR_ARGUMENTS = signatureWith({ calendar: CALENDAR });
+
+function signatureWith(when: argument.Signature): argument.Signature {
+  return asWrite({ quorate: QUORATE_RULE, name: argument.text(1), ...when, job: argument.callback, options: OPTIONS });
+}
 
 /**
  * Runs `job` unless it has already run in this period, on any machine. Returns whether this call
  * ran the job. Call this function on every machine, and several times per period. If a run fails,
  * the next call then runs the job again.
  *
- * The job is due again when 90 % of the period has passed since the start of the last successful
- * run. So a daily job can be started at the same time each day. A run on a machine that dies does
+ * A run may begin up to a tenth of the period early, so that a daily job can be started at the same
+ * time each day. That does not make later runs due any earlier. A run on a machine that dies does
  * not count. Runs by `quorate lock run NAME --once-per` count too if NAME is the name of this job.
  *
  * @param name - name of the job, and of the lock that it holds. While another machine runs the job,
@@ -47,19 +55,16 @@ export async function oncePer(
   job: (signal: AbortSignal, held: HeldLock) => void | Promise<void>,
   options: CallOptions | (CallOptions & Pick<AcquireOptions, "holdMsMax">) = {},
 ): Promise<boolean> {
+  const isCalendar = typeof periodMs === "object" && periodMs !== null;
+  argument.checkArguments("oncePer", isCalendar ? CALENDAR_ARGUMENTS : PERIOD_ARGUMENTS, arguments);
   return (await tryOncePer(quorate, name, periodMs, job, options)) ?? false;
 }
 
-/** Like `oncePer`, but returns null if another caller has the lock, so that it is unknown whether the job is due. */
+/** Like `oncePer`, but trusts its arguments. Returns null if another caller has the lock, so that it is unknown whether the job is due. */
 export async function tryOncePer(
   ...[quorate, name, periodMs, job, options = {}]: Parameters<typeof oncePer>
 ): Promise<boolean | null> {
   const isCalendar = typeof periodMs === "object" && periodMs !== null;
-  const rule = isCalendar
-    ? { calendar: argument.knownFields({ cron: argument.text(1, 256), timeZone: argument.text(1, 256) }) }
-    : { periodMs: argument.wholeNumber(PERIOD_MS_MIN) };
-  const signature = asWrite({ ...rule, job: argument.callback, options: OPTIONS });
-  argument.checkArguments("oncePer", signature, [periodMs, job, options]);
   if (isCalendar) parseCalendar(periodMs);
   const { clock } = toolsOf(quorate);
   const remaining = shareTimeLimit(clock, callOptionsOf(options), defaultTimeoutOf(quorate.client));

@@ -11,6 +11,13 @@ export interface LastRun {
   readonly startedAtMs: number;
   /** When the run started, in log time, in milliseconds. */
   readonly startedLogMs: number;
+  /**
+   * How long before its nominal time the run started, by the wall clock. Negative if it was late. Absent in records of
+   * calendars and of releases up to 0.8.0, and then 0.
+   */
+  readonly earlyMs?: number;
+  /** Like `earlyMs`, in log time. */
+  readonly earlyLogMs?: number;
   /** The process that ran it, as `host:pid`. */
   readonly by: string;
   /** For a job with a calendar: when the run started or the calendar began, by the clocks of the cluster. */
@@ -34,14 +41,17 @@ export const PERIOD_MS_MIN = 60_000;
 
 /** Fraction of the period by which a run may start early. */
 const EARLY_FRACTION = 0.1;
+/** Fraction of the period by which the clocks of machines may differ. */
+const SKEW_FRACTION = 0.1;
 
 /**
  * Returns whether a job that runs once per period is due again.
  *
- * The job is due when 90 % of the period has passed since the start of the last successful run. So
- * a daily job is due at the same time on the next day, even if cron starts it a second earlier, or
- * if that day has only 23 hours because daylight saving time begins. The clocks of the machines may
- * also differ by up to a tenth of the period.
+ * Nominal times are one period apart. The job is due a tenth of the period before its next nominal
+ * time, but never within nine tenths of a period after the start of the last successful run. So a
+ * daily job is due at the same time on the next day, even if cron starts it a second earlier, or if
+ * that day has only 23 hours because daylight saving time begins. An early run does not move the
+ * nominal times, so the margin does not add up.
  *
  * It is sufficient if this time has passed either by the wall clock or in log time, the clock of
  * the replicated log. With the wall clock alone, a machine whose clock is far ahead could record a
@@ -50,8 +60,31 @@ const EARLY_FRACTION = 0.1;
  */
 export function isDue(last: LastRun | null, nowMs: number, logNowMs: number, periodMs: number): boolean {
   if (last === null) return true;
-  const passedMs = Math.max(nowMs - last.startedAtMs, logNowMs - last.startedLogMs);
-  return passedMs >= periodMs * (1 - EARLY_FRACTION);
+  const hasPassed = (passedMs: number, earlyMs: number = 0): boolean =>
+    passedMs >= periodMs * (1 - EARLY_FRACTION) + Math.max(0, limitEarly(earlyMs, periodMs));
+  return hasPassed(nowMs - last.startedAtMs, last.earlyMs) || hasPassed(logNowMs - last.startedLogMs, last.earlyLogMs);
+}
+
+/** Returns the record of a run that starts now. */
+export function nextRun(last: LastRun | null, nowMs: number, logNowMs: number, periodMs: number, by: string): LastRun {
+  const run = { startedAtMs: nowMs, startedLogMs: logNowMs, by };
+  if (last === null) return run;
+  const earlyAfter = (passedMs: number, earlyMs: number = 0): number =>
+    limitEarly(limitEarly(earlyMs, periodMs) + periodMs - passedMs, periodMs);
+  return {
+    ...run,
+    earlyMs: earlyAfter(nowMs - last.startedAtMs, last.earlyMs),
+    earlyLogMs: earlyAfter(logNowMs - last.startedLogMs, last.earlyLogMs),
+  };
+}
+
+/**
+ * A run that is late by more than the margin starts the nominal times anew, so missed periods are not made up for. A
+ * run is too early only by a clock that is wrong or has stood still, or after the period was shortened.
+ */
+function limitEarly(earlyMs: number, periodMs: number): number {
+  if (earlyMs < -periodMs * EARLY_FRACTION) return 0;
+  return Math.min(earlyMs, Math.floor(periodMs * (EARLY_FRACTION + SKEW_FRACTION)));
 }
 
 /** The result of `checkPeriod`: whether a job that runs once per period is due now. */
@@ -81,7 +114,7 @@ export async function checkPeriod(
   const last = entry === null ? null : (JSON.parse(entry.text) as LastRun);
   const startedAtMs = toolsOf(quorate).clock.wallMs();
   if (last !== null && !isDue(last, startedAtMs, logTimeMs, periodMs)) return { isDue: false, last };
-  const run: LastRun = { startedAtMs, startedLogMs: logTimeMs, by: quorate.owner };
+  const run = nextRun(last, startedAtMs, logTimeMs, periodMs, quorate.owner);
   return { isDue: true, record: () => recordRun(quorate, held, run) };
 }
 
