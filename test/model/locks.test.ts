@@ -466,8 +466,10 @@ class LocksModel {
 
   async forceRelease(caller: Caller, name: string, { now, token: back }): Promise<void> {
     const token = back === undefined ? undefined : this.#grantAt(back, name).token;
-    const force = { name, options: { now, token, reason: this.#uniqueText(caller) } };
+    const force = { name, options: { now, token, allHolders: token === undefined, reason: this.#uniqueText(caller) } };
     this.#forces.set(force.options.reason, force);
+    const lacking = { now, token: undefined, reason: "" };
+    await assert.rejects(this.lockOf(caller).forceRelease(name, lacking), { code: "BAD_OPTION" });
     await this.#unlessExcused(caller, async () => {
       const forced = await this.lockOf(caller).forceRelease(name, force.options);
       assert.deepEqual(forced, force.expected);

@@ -140,7 +140,7 @@ class SchedulesModel {
     await caller.shield(async () => {
       const operator = this.#run.connect({ sessionTtlMs: 60_000 });
       for (const { name } of (await operator.lock.list()).locks)
-        if (name.endsWith(calendar.name)) await operator.lock.forceRelease(name, { reason: "" });
+        if (name.endsWith(calendar.name)) await operator.lock.forceRelease(name, { allHolders: true, reason: "" });
       await operator.close();
     });
   }

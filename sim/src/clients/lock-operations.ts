@@ -155,7 +155,8 @@ async function forceRelease({ locks, kind, randomBits }: LockTurn): Promise<void
     const { occupants } = await locks.describe(name, { level: "stale" });
     token = occupants[randomBits(14) % Math.max(1, occupants.length)]?.token ?? 0;
   }
-  await locks.forceRelease(name, { token, now: kind === "force-now", reason: "somebody else needs it" });
+  const holders = token === 0 ? { allHolders: true } : { token };
+  await locks.forceRelease(name, { ...holders, now: kind === "force-now", reason: "somebody else needs it" });
 }
 
 /** Writes to the store in a transaction that requires the lock to be held. */

@@ -109,7 +109,6 @@ test("transact shares its results with clients that know no request", async (t) 
 });
 
 test("a write that cannot obey a key fails, and changes nothing", async (t) => {
-  t.mock.method(process, "emitWarning", () => undefined);
   const { q } = await startApp(t, app, ALONE);
   const keys = q.keyspace("keys");
   const replica = await q.replicate("events", { open: () => null, apply: (entries) => entries });
@@ -152,65 +151,68 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
     () => q.transact((tx) => void tx.in(q.log("events")).append(1, KEY)),
     () => q.transact((tx) => tx.in(q.log("events")).appendAtCommit(1, KEY)),
   ];
-  for (const write of writes) await assert.rejects(write, BAD_OPTION, String(write));
+  for (const write of writes) await assert.rejects(async () => write(), BAD_OPTION, String(write));
   for (const method of ["forward", "mail"])
     await assert.rejects(q.room(accounts).at("ann")[method](), { ...BAD_OPTION, code: "REFUSED" });
   await replica.close();
-  for (const store of [q.kv, keys]) assert.equal(await store.get("a", KEY), null);
-  assert.equal(await q.table(users).at("t", KEY).get(1), null);
-  assert.deepEqual((await q.lock.list(KEY)).locks, []);
+  for (const store of [q.kv, keys]) assert.equal(await store.get("a"), null);
+  assert.equal(await q.table(users).at("t").get(1), null);
+  assert.deepEqual((await q.lock.list()).locks, []);
   assert.deepEqual(await q.log("events").read(), []);
-  assert.deepEqual(await q.transact((tx) => tx.room(accounts).at("ann", KEY).read()), { charges: 0 });
+  assert.deepEqual(await q.transact((tx) => tx.room(accounts).at("ann").read()), { charges: 0 });
   await q.log("events").append(KEY);
 });
 
-test("locks and deletes take effect with a key, and warn of it", async (t) => {
-  const { mock } = t.mock.method(process, "emitWarning", () => undefined);
+test("deletes and locks refuse a key, and change nothing", async (t) => {
   const { q } = await startApp(t, app, ALONE);
   const [keys, records, log] = [q.keyspace("keys"), q.table(users).at("t"), q.log("events")];
-  for (const store of [q.kv, keys]) {
-    for (const key of ["a", "b", "c"]) await store.put(key, "1");
-    await store.delete("a", KEY);
-    await store.deleteRange({ prefix: "b" }, KEY);
-    await store.transaction().do(operation.delete("c", KEY)).commit();
-    for (const key of ["a", "b", "c"]) assert.equal(await store.get(key), null);
-  }
-  await q.kv.compact(1, KEY);
-  await q.transact((tx) => tx.in(keys).delete("a", KEY));
-  const deletes = [
+  for (const store of [q.kv, keys]) await store.put("a", "1");
+  await records.insert({ id: 1 });
+  await q.queue(mails).add("hello", { key: "greeting" });
+  for (const entry of ["a", "b"]) await log.append(entry);
+  const held = await q.lock.acquire("held");
+  const calls = [
+    ...[q.kv, keys].flatMap((store) => [
+      () => store.delete("a", KEY),
+      () => store.deleteRange({ prefix: "a" }, KEY),
+      () => store.transaction().do(operation.delete("a", KEY)).commit(),
+    ]),
+    () => q.kv.compact(1, KEY),
+    () => q.transact((tx) => tx.in(keys).delete("a", KEY)),
     () => records.delete(1, KEY),
     () => q.table(users).at("t", KEY).delete(1),
     () => q.transact((tx) => tx.table(users).at("t", KEY).delete(1)),
     () => q.table(users).deleteTenant("t", KEY),
+    () => q.table(users).dropIndex("name", KEY),
+    () => q.queue(mails).cancel("greeting", KEY),
+    () => log.trim(2, KEY),
+    () => q.lock.withLock("a", assert.fail, KEY),
+    () => q.lock.acquire("a", KEY),
+    () => q.lock.tryAcquire("a", KEY),
+    () => held.release(KEY),
+    () => q.lock.forceRelease("held", { token: held.token, reason: "stuck", ...KEY }),
+    () => election("b", q.client, q.lock).campaign(new Uint8Array(1), KEY),
+    () => whileLeader(q, "c", assert.fail, KEY),
   ];
-  for (const remove of deletes) {
-    await records.insert({ id: 1 });
-    await q.table(users).dropIndex("name", KEY);
-    await remove();
-    assert.equal(await records.get(1), null, String(remove));
-  }
-  await q.queue(mails).add("hello", { key: "greeting" });
-  assert.ok(await q.queue(mails).cancel("greeting", KEY));
-  await log.append("a");
-  await log.trim(await log.append("b"), KEY);
-  assert.equal((await log.read()).length, 1);
-
-  assert.equal(await q.lock.withLock("a", () => "ran", KEY), "ran");
-  await (await q.lock.acquire("a", KEY)).release(KEY);
-  assert.ok(await q.lock.tryAcquire("a", KEY));
-  await q.lock.forceRelease("a", { reason: "stuck", ...KEY });
-  await election("b", q.client, q.lock).campaign(new Uint8Array(1), KEY);
-  const stop = new AbortController();
-  await whileLeader(q, "c", () => stop.abort(), { signal: stop.signal, ...KEY });
-  const warnings = mock.calls.map((call) => String(call.arguments[0])).join("\n");
-  for (const method of ["kv.delete", "deleteTenant", "trim", "withLock", "campaign"])
-    assert.match(warnings, new RegExp(`${method}\\b.*idempotencyKey`, "u"));
+  for (const call of calls) await assert.rejects(async () => call(), BAD_OPTION, String(call));
+  for (const store of [q.kv, keys]) assert.equal((await store.get("a")).text, "1");
+  assert.deepEqual(await records.get(1), { id: 1 });
+  assert.equal((await log.read()).length, 2);
+  assert.ok(await q.queue(mails).cancel("greeting"));
+  const { locks } = await q.lock.list();
+  assert.deepEqual([locks.map(({ name }) => name), held.state], [["held"], "held"]);
 });
 
-test("a room may be given the key of its transaction", async (t) => {
+test("a delete within transact obeys its key", async (t) => {
   const { q } = await startApp(t, app, ALONE);
-  for (let round = 0; round < 2; round++) await q.transact((tx) => tx.room(accounts).at("ann", KEY).charge(), ONCE);
-  assert.deepEqual(await q.room(accounts).at("ann").read(), { charges: 1 });
+  const keys = q.keyspace("keys");
+  const found = [];
+  for (const cart of ["old", "new"]) {
+    await keys.put("cart", cart);
+    await q.transact((tx) => tx.in(keys).delete("cart"), { ...KEY, request: "empty the cart" });
+    found.push((await keys.get("cart"))?.text);
+  }
+  assert.deepEqual(found, [undefined, "new"]);
 });
 
 test("in a group that is not upgraded, a call with a key fails, and a transaction obeys it", async (t) => {
@@ -225,55 +227,34 @@ test("in a group that is not upgraded, a call with a key fails, and a transactio
   assert.deepEqual(await q.room(accounts).at("ann").read(), { charges: 1 });
 });
 
-test("the writes of a handle that was given a key obey it or fail, and its reads and deletes work", async (t) => {
+test("a handle that cannot obey a key refuses it at once", async (t) => {
   const { q } = await startApp(t, app, ALONE);
-  t.mock.method(process, "emitWarning", () => undefined);
   const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: (sum, by) => [sum + by, null] });
   const [counters, actors] = [keyed(counter), actor({ name: "actors", initial: 0, handle: () => [0, 0] })];
-  const keys = q.keyspace("keys", KEY);
-  for (const write of [
-    () => keys.put("a", "1"),
-    () => keys.touch("a"),
-    () => keys.append("a", "1"),
-    () => keys.compareAndSet("a", null, "1"),
-    async () => keys.transaction(),
-    () => q.tenants("t", KEY).at("a").increment("n"),
-    () => q.tenants("t").at("a", KEY).increment("n"),
-    () => q.machine(counter, KEY).call(1),
-    () => q.keyed(counters, KEY).at("a").call(1),
-    () => q.keyed(counters).at("a", KEY).call(1),
+  for (const make of [
+    () => q.keyspace("keys", KEY),
+    () => q.tenants("t", KEY),
+    () => q.tenants("t").at("a", KEY),
+    () => q.machine(counter, KEY),
+    () => q.keyed(counters, KEY),
+    () => q.keyed(counters).at("a", KEY),
     () => q.actor(actors, KEY).at("a").call(1),
     () => q.actor(actors).at("a", KEY).call(1),
-    () => q.log("log", KEY).append(1),
+    () => q.log("log", KEY),
     () => q.replicate("store", { open: () => "", apply: (all) => all }, KEY),
-    () => q.queue(mails, KEY).add("hello"),
-    () => jobQueue(q, "jobs", KEY).add(1),
-    () => rateLimiter(q, "rate", { limit: 1, periodMs: 1, ...KEY }).acquire(),
-    async () => q.table(users, KEY).at("t").insert({ id: 1 }),
-    async () => q.atomic(KEY),
-    async () => q.atomic().do(keys, operation.increment("n")),
+    () => q.queue(mails, KEY),
+    () => jobQueue(q, "jobs", KEY),
+    () => rateLimiter(q, "rate", { limit: 1, periodMs: 1, ...KEY }),
+    () => q.table(users, KEY),
+    () => q.room(accounts, KEY),
+    () => q.atomic(KEY),
+    () => q.transact((tx) => tx.in(q.keyspace("keys"), KEY), ONCE),
+    () => q.transact((tx) => tx.room(accounts, KEY), ONCE),
+    () => q.transact((tx) => tx.room(accounts).at("ann", KEY), ONCE),
+    () => q.transact((tx) => tx.table(users, KEY), ONCE),
+    () => q.transact((tx) => tx.queue(mails, KEY), ONCE),
   ])
-    await assert.rejects(write, BAD_OPTION, String(write));
+    await assert.rejects(async () => make(), BAD_OPTION, String(make));
   for (const method of ["forwardByHandle", "mailByHandle"])
     await assert.rejects(q.room(accounts).at("ann")[method](), { code: "REFUSED", message: /idempotencyKey/ });
-
-  for (const write of [
-    (tx, key) => tx.in(q.keyspace("keys", key)).increment("n"),
-    (tx, key) => tx.in(q.keyspace("keys"), key).increment("n"),
-    (tx, key) => tx.in(q.log("log", key)).appendAtCommit(1),
-    (tx, key) => tx.room(accounts, key).at("bob").charge(),
-    (tx, key) => tx.table(users, key).at("t").insert({ id: 1 }),
-    (tx, key) => tx.queue(mails, key).add("hello"),
-  ]) {
-    const key = { idempotencyKey: String(write) };
-    const run = (tx) => write(tx, key);
-    await assert.rejects(q.transact(run), BAD_OPTION, String(write));
-    for (let round = 0; round < 2; round++) await q.transact(run, { ...key, request: "write" });
-  }
-  for (let round = 0; round < 2; round++) assert.equal(await q.room(accounts, KEY).at("ann").charge(), 1);
-  assert.equal((await keys.get("n")).text, "2");
-  assert.ok((await keys.delete("n")).deleted);
-  await q.keyspace("keys").put("a", "1");
-  await q.atomic().do(keys, operation.get("a"), operation.delete("a")).commit();
-  assert.equal(await keys.get("a"), null);
 });

@@ -19,7 +19,7 @@ const DELAYED = watching({ kind: "claim", status: { claim: 1, state: "delayed", 
 for (const [what, replies, asked, got, run] of [
   ["acquire", BUSY, "acquire", "busy", ({ locks }) => locks.acquire("a")],
   ["tryAcquire", calling({ kind: "forced", claims: [] }), "acquire", "forced", ({ locks }) => locks.tryAcquire("a")],
-  ["forceRelease", BUSY, "force", "busy", ({ locks }) => locks.forceRelease("a", { reason: "" })],
+  ["forceRelease", BUSY, "force", "busy", ({ locks }) => locks.forceRelease("a", { allHolders: true, reason: "" })],
   ["release", BUSY, "release", "busy", ({ term }) => term.resign()],
   ["proclaim", BUSY, "proclaim", "busy", ({ term }) => term.proclaim(new Uint8Array(0))],
   ["describe", VALID, "describe", "validate", ({ locks }) => locks.describe("a")],
@@ -44,3 +44,17 @@ for (const [what, replies, asked, got, run] of [
     Object.assign(caller, replies);
     await assert.rejects(run({ locks, boss, term }), { code: "BAD_COMMAND", detail: { asked, got } });
   });
+
+test("forceRelease revokes other holders than that of its token only if it is told to", async () => {
+  const [log, clock] = [new LogOfOne(), new TestClock()];
+  const locks = lock(new TestCaller(log, clock, 1), clock);
+  const { token } = await locks.acquire("a");
+  const lacking = [{}, { token: undefined }, { token: 0 }, { allHolders: false }, { token: undefined, now: true }];
+  const refusal = { code: "BAD_OPTION", outcome: "not-applied", message: /allHolders: true/u };
+  for (const options of [...lacking, { token, allHolders: true }])
+    await assert.rejects(locks.forceRelease("a", { ...options, reason: "stuck" }), refusal);
+  assert.deepEqual(await locks.forceRelease("a", { token: token + 1, reason: "stuck" }), []);
+  assert.deepEqual(await locks.audit(), []);
+  const [revoked] = await locks.forceRelease("a", { allHolders: true, reason: "stuck" });
+  assert.equal(revoked.token, token);
+});

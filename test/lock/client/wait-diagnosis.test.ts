@@ -104,15 +104,13 @@ test("with ifAvailable, no call waits, and no code runs without the lock", async
   assert.equal(await self.withLock("a", (held) => held.state, { ...options, ...SHARED }), "held");
 });
 
-test("a stray field that resembles an option of the Web Locks API is not refused", async () => {
-  assert.equal((await setUp().self.acquire("a", { node: 1, code: "x" })).state, "held");
-});
-
-test("a mode that means something else to the program gives an exclusive lock", async (t) => {
-  t.mock.method(process, "emitWarning", () => undefined);
-  const { self, other } = setUp();
-  for (const mode of ["read", 0o644, null, { shared: true }]) {
-    const tryToShare = () => other.tryAcquire("a", SHARED);
-    assert.equal(await self.withLock("a", tryToShare, { mode }), null);
-  }
+test("a mode that is unknown, or contradicts another option, is refused", async () => {
+  const { self } = setUp();
+  const unknown = ["read", 0o644, null].map((mode) => ({ mode }));
+  const contradicting = [
+    { ...SHARED, shared: false },
+    { mode: "exclusive", permits: { take: 1, of: 2 } },
+  ];
+  for (const options of [...unknown, ...contradicting])
+    await assert.rejects(self.withLock("a", assert.fail, options), { code: "BAD_OPTION", message: /mode/u });
 });

@@ -130,7 +130,7 @@ export class Jobs {
   async #revokeWorkers(): Promise<void> {
     const { lock } = this.#scene.admin;
     for (const { name } of (await lock.list({ prefix: `quorate/queues/${QUEUE}/workers/` })).locks)
-      await lock.forceRelease(name, { reason: "" });
+      await lock.forceRelease(name, { allHolders: true, reason: "" });
   }
 
   async #judgeBeginning(job: Job, { client, number, beganMs }: Attempt, id: number, freeSlots: number): Promise<void> {

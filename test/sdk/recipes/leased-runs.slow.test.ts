@@ -142,7 +142,7 @@ const EVENTS: Record<string, { readonly aborts: boolean; hit(target: Target): un
     aborts: true,
     async hit({ admin, name }) {
       for (const lock of (await admin.lock.list()).locks)
-        if (lock.name.includes(name)) await admin.lock.forceRelease(lock.name, { reason: "" });
+        if (lock.name.includes(name)) await admin.lock.forceRelease(lock.name, { allHolders: true, reason: "" });
     },
   },
   "a refusal": { aborts: true, hit: ({ cluster, tokens }) => cluster.time.after(2 * SESSION_MS, tokens.deny()) },

@@ -108,7 +108,7 @@ const attempts: Readonly<Record<string, (web: Quorate) => Promise<unknown>>> = {
   "takes another lock": (web) => web.lock.acquire("payroll"),
   "looks at another lock": (web) => web.lock.describe("payroll"),
   "lists all locks": (web) => web.lock.list(),
-  "takes a lock from its holder": (web) => web.lock.forceRelease("jobs/one", { reason: "mine" }),
+  "takes a lock from its holder": (web) => web.lock.forceRelease("jobs/one", { allHolders: true, reason: "mine" }),
   "uses a state machine of the application": (web) => web.client.read("counter", new Uint8Array([0xf6])),
   "lists the sessions of all clients": (web) => web.client.read("session", new Uint8Array([0x81, 0])),
   "asks a node for its status": (web) => web.client.status(url()),

@@ -23,20 +23,28 @@ const waitOptions = {
   delayMs: wholeNumber(0, DELAY_MS_MAX),
   holdMsMax: duration,
   onDelayed: callback,
-  ifAvailable: anything,
+  ifAvailable: flag,
 };
 const acquireOptions = options({
   ...waitOptions,
   shared: flag,
-  // Programs pass larger objects, whose `mode` may mean something else. `chooseMode` warns of it.
-  mode: anything,
+  mode: argument.oneOf("exclusive", "shared"),
   permits: knownFields({ take: permitCount, of: permitCount }),
   value,
 });
 const oneLeader: argument.ArgumentRule = (given) => (given === false ? "" : "absent, because only one client leads");
 
-export const LOCK_CLIENT_ARGUMENTS: Signature = { options: options({ drift: anything, owner: anything }) };
+export const LOCK_CLIENT_ARGUMENTS: Signature = {
+  caller: argument.fields({}),
+  clock: argument.fields({}),
+  options: options({ drift: anything, owner: text() }),
+};
 export const FENCE_ARGUMENTS: Signature = { options: options({ highestToken: anything, persist: callback }) };
+export const FENCE_RUN_ARGUMENTS: Signature = { token: anything, write: callback };
+export const ELECTION_ARGUMENTS: Signature = { name, caller: argument.fields({}), locks: argument.fields({}) };
+export const PROCLAIM_ARGUMENTS: Signature = { value, options: options(CALL_OPTIONS) };
+export const LEADER_ARGUMENTS: Signature = { options: options(READ_OPTIONS) };
+export const OBSERVE_ARGUMENTS: Signature = { options: options(CALL_OPTIONS) };
 export const CAMPAIGN_ARGUMENTS: Signature = {
   value: optional(value),
   options: options({ ...waitOptions, shared: oneLeader, permits: oneLeader }),
@@ -62,6 +70,7 @@ export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
     options: knownFields({
       reason: text(0, REASON_LENGTH_MAX),
       token: optional(wholeNumber(0)),
+      allHolders: optional(flag),
       now: optional(flag),
       timeoutMs: optional(duration),
       signal: optional(argument.abortSignal),

@@ -5,11 +5,16 @@ import { encodeCommand, decodeResult } from "../machine/command.ts";
 import type { Leader } from "../machine/election.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { decodeAnswer, decodeEvent, encodeQuery, encodeWatch } from "../machine/query.ts";
-import { CAMPAIGN_ARGUMENTS } from "./arguments.ts";
+import {
+  CAMPAIGN_ARGUMENTS,
+  ELECTION_ARGUMENTS,
+  LEADER_ARGUMENTS,
+  OBSERVE_ARGUMENTS,
+  PROCLAIM_ARGUMENTS,
+} from "./arguments.ts";
 import { lostError, unexpectedAnswerError } from "./errors.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { AcquireOptions, IfAvailableOptions, LockClient } from "./lock-client.ts";
-import { checkName } from "./lock.ts";
 
 /** The leadership of one client, from its election until it resigns or loses the lock. */
 export interface Leadership extends AsyncClosable {
@@ -54,7 +59,8 @@ export interface Election {
 
 /** Creates an election that uses the locks of `caller`. */
 export function election(name: string, caller: Caller, locks: LockClient): Election {
-  return new LockElection(checkName(name), caller, locks);
+  argument.checkArguments("election", ELECTION_ARGUMENTS, arguments);
+  return new LockElection(name, caller, locks);
 }
 
 class LockElection implements Election {
@@ -69,19 +75,23 @@ class LockElection implements Election {
   }
 
   async campaign(value: Uint8Array, options: Partial<IfAvailableOptions> = {}): Promise<Leadership> {
-    argument.checkArguments("campaign", CAMPAIGN_ARGUMENTS, [value, options]);
+    argument.checkArguments("campaign", CAMPAIGN_ARGUMENTS, arguments);
     const { delayMs, holdMsMax, onDelayed, ifAvailable } = options;
     const acquireOptions = { ...callOptionsOf(options), delayMs, holdMsMax, onDelayed, ifAvailable, value };
     const held = await this.#locks.acquire(this.#name, acquireOptions as IfAvailableOptions);
     return {
       held,
-      proclaim: (next, callOptions = {}) => this.#proclaim(held, next, callOptions),
-      resign: () => held.release(),
+      proclaim: (...values) => this.#proclaim(held, ...values),
+      async resign() {
+        argument.checkArguments("resign", {}, arguments);
+        await held.release();
+      },
       [Symbol.asyncDispose]: () => held[Symbol.asyncDispose](),
     };
   }
 
   async leader(options: ReadOptions = {}): Promise<Leader | null> {
+    argument.checkArguments("leader", LEADER_ARGUMENTS, arguments);
     const reply = await this.#caller.read(LOCK_MACHINE, encodeQuery({ kind: "leader", lock: this.#name }), options);
     const answer = decodeAnswer(reply.bytes);
     if (answer.kind !== "leader") throw unexpectedAnswerError("leader", answer.kind);
@@ -89,6 +99,7 @@ class LockElection implements Election {
   }
 
   async *observe(options: CallOptions = {}): AsyncGenerator<Leader | null, void, undefined> {
+    argument.checkArguments("observe", OBSERVE_ARGUMENTS, arguments);
     const request = encodeWatch({ kind: "leader", lock: this.#name });
     let lastFingerprint = "";
     for await (const reply of this.#caller.watch(LOCK_MACHINE, () => request, { timeoutMs: 0, ...options })) {
@@ -105,7 +116,9 @@ class LockElection implements Election {
     }
   }
 
-  async #proclaim(held: HeldLock, value: Uint8Array, options: CallOptions): Promise<void> {
+  async #proclaim(held: HeldLock, ...values: Parameters<Leadership["proclaim"]>): Promise<void> {
+    argument.checkArguments("proclaim", PROCLAIM_ARGUMENTS, values);
+    const [value, options = {}] = values;
     held.assertHeld();
     const command = encodeCommand({ kind: "proclaim", claim: held.claim, token: held.token, value });
     const reply = await this.#caller.call(LOCK_MACHINE, command, options);

@@ -1,5 +1,5 @@
 import { argument, brandClass, errorAfterWorkBegan, QuorateError } from "@quorate/base";
-import { FENCE_ARGUMENTS } from "./arguments.ts";
+import { FENCE_ARGUMENTS, FENCE_RUN_ARGUMENTS } from "./arguments.ts";
 
 /** Options of `Fence`. */
 export interface FenceOptions {
@@ -35,7 +35,7 @@ export class Fence {
 
   /** @throws QuorateError `BAD_OPTION` if the token is not an integer of 0 or more. */
   constructor(options: FenceOptions = {}) {
-    argument.checkArguments("Fence", FENCE_ARGUMENTS, [options]);
+    argument.checkArguments("Fence", FENCE_ARGUMENTS, arguments);
     const { highestToken = 0, persist = () => Promise.resolve() } = options;
     if (!Number.isSafeInteger(highestToken) || highestToken < 0) throw badTokenError(highestToken);
     this.#highest = highestToken;
@@ -56,8 +56,9 @@ export class Fence {
    *   passed on. If `persist` fails, `write` does not run. Once `write` has begun, the outcome is
    *   never `not-applied`.
    */
-  run<T>(token: number, write: () => T | Promise<T>): Promise<T> {
-    if (!Number.isSafeInteger(token) || token < 1) return Promise.reject(badTokenError(token));
+  async run<T>(token: number, write: () => T | Promise<T>): Promise<T> {
+    argument.checkArguments("fence.run", FENCE_RUN_ARGUMENTS, arguments);
+    if (!Number.isSafeInteger(token) || token < 1) throw badTokenError(token);
     // Raise the highest token now, even if this write must wait for earlier ones. Writes with lower
     // tokens that are still waiting are then refused.
     this.#highest = Math.max(this.#highest, token);

@@ -1,4 +1,5 @@
 import {
+  argument,
   type AsyncClosable,
   brandClass,
   type LeaseTime,
@@ -154,6 +155,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
 
   /** Calls `listener` on every change of the state. Returns a function that unsubscribes. */
   onState(listener: (state: HeldLockState) => void): () => void {
+    argument.checkArguments("held.onState", { listener: argument.callback }, arguments);
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -163,6 +165,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    * by the log extends this time, up to `holdMsMax`. At 0, the client must not assume any more that it holds the lock.
    */
   remainingMs(): number {
+    argument.checkArguments("held.remainingMs", {}, arguments);
     const { state } = this;
     return state === "lost" || state === "released"
       ? 0
@@ -178,6 +181,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    *   lock can become `held` again.
    */
   assertHeld(): void {
+    argument.checkArguments("held.assertHeld", {}, arguments);
     const { state } = this;
     if (state === "lost" || state === "released") throw this.#lostError();
     if (!(this.#leaseLeftMs() > 0)) throw inDoubtError(this.names.join(", "), this.token);
@@ -190,6 +194,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    * @throws QuorateError `LOCK_LOST`
    */
   assertHeldUntilRelease(): void {
+    argument.checkArguments("held.assertHeldUntilRelease", {}, arguments);
     if (this.#isOver() && this.#whyLost !== WAS_RELEASED) throw this.#lostError();
   }
 
@@ -202,6 +207,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    * never sheds a release, which waits behind the earlier calls for as long as these get answers.
    */
   release(): Promise<void> {
+    argument.checkArguments("held.release", {}, arguments);
     this.checkClocks();
     if (this.#lastState === "lost") return Promise.resolve();
     if (this.#releasing === null) {

@@ -10,12 +10,8 @@ export interface AcquireOptions extends CallOptions {
    * is exclusive.
    */
   readonly shared?: boolean;
-  /**
-   * `"exclusive"` or `"shared"`: the Web Locks API's spelling of `shared`. The options `shared` and `permits` take
-   * precedence. Any other value is ignored with a warning, so your own options may have a `mode` of any type.
-   */
-  // oxlint-disable-next-line typescript/no-explicit-any -- With `unknown`, programs could not use the value that they read.
-  readonly mode?: any;
+  /** The Web Locks API's spelling of `shared`. It must not contradict `shared` or `permits`. */
+  readonly mode?: "exclusive" | "shared";
   /**
    * Acquires permits of a counting semaphore instead of the whole lock. `take` is the number of
    * permits to acquire, and `of` is the size of the semaphore. All holders and waiters must give the same size.
@@ -65,10 +61,10 @@ export interface LockListing extends DescribedLock {
 
 /** Options of `forceRelease`. */
 export interface ForceOptions extends CallOptions {
-  /**
-   * Releases only the holder with this fencing token. The default is 0, which means all holders.
-   */
+  /** Revokes only the holder with this fencing token. */
   readonly token?: number;
+  /** In place of `token`: revokes whoever holds the lock. `now` implies it if the options have no field `token`. */
+  readonly allHolders?: boolean;
   /**
    * Frees the lock immediately, and does not wait until the holder has stopped using it. So for a
    * while, *two clients may believe* that they hold the lock.
@@ -156,7 +152,7 @@ export interface LockClient {
    */
   validate(name: string, token: number, options?: ReadOptions): Promise<boolean>;
   /**
-   * Takes a lock away from its holders. The lock becomes free once they have released it. If a
+   * Takes a lock away from the holder of `token`, or from `allHolders`. The lock becomes free once they have released it. If a
    * holder does not respond, it loses the lock after the time to live of its session. The lock then
    * stays closed for the lock delay. With `now`, the lock is free immediately.
    */

@@ -2,12 +2,10 @@ import {
   argument,
   type Clock,
   errorAfterWorkBegan,
-  isFirstWarning,
   type LeasedRuns,
   leasedRunsOf,
   QuorateError,
   waitBriefly,
-  warn,
 } from "@quorate/base";
 import {
   type Caller,
@@ -64,7 +62,7 @@ const claimNumbers = /* @__PURE__ */ new WeakMap<Caller, number>();
  * still held.
  */
 export function lock(caller: Caller, clock: Clock, options: LockClientOptions = {}): LockClient {
-  argument.checkArguments("lock", LOCK_CLIENT_ARGUMENTS, [options]);
+  argument.checkArguments("lock", LOCK_CLIENT_ARGUMENTS, arguments);
   return argument.withCheckedArguments("lock", new CallerLocks(caller, clock, options) as LockClient, LOCK_ARGUMENTS);
 }
 
@@ -158,7 +156,8 @@ class CallerLocks implements LockClient {
   }
 
   async forceRelease(name: string, options: ForceOptions): Promise<readonly ForcedClaim[]> {
-    const { token = 0, now = false, reason } = options;
+    const { now = false, reason } = options;
+    const token = chooseHolder(options);
     const command = encodeCommand({ kind: "force", lock: checkName(name), token, now, reason });
     const reply = await this.#caller.call(LOCK_MACHINE, command, callOptionsOf(options));
     const result = decodeResult(reply.bytes);
@@ -223,6 +222,15 @@ class CallerLocks implements LockClient {
   }
 }
 
+/** Returns the token of the command `force`, in which 0 stands for all holders. */
+function chooseHolder(options: ForceOptions): number {
+  const { token = 0, now = false, allHolders = now && !("token" in options) } = options;
+  const advice = "Pass the fencing token of one holder as token, or allHolders: true to revoke whoever holds the lock";
+  requireOption(allHolders || token > 0, `forceRelease has no token. ${advice}`);
+  requireOption(!allHolders || options.token === undefined, `forceRelease has both token and allHolders. ${advice}`);
+  return token;
+}
+
 function createWants(names: readonly string[], options: AcquireOptions): readonly Want[] {
   const { shared = false, permits } = options;
   requireOption(new Set(names).size === names.length, "one lock is named twice");
@@ -240,10 +248,8 @@ function createWants(names: readonly string[], options: AcquireOptions): readonl
 
 function chooseMode({ mode, shared = mode === "shared", permits }: AcquireOptions): LockMode {
   const chosen = permits !== undefined ? "permits" : shared ? "shared" : "exclusive";
-  if (mode !== undefined && mode !== chosen && isFirstWarning("lock mode")) {
-    const message = `The lock client ignores the option "mode". Pass "shared" or "exclusive", without the options "shared" and "permits".`;
-    warn(new QuorateError("BAD_OPTION", "not-applied", message));
-  }
+  const advice = 'Pass "mode" without "shared" and "permits", or leave it out';
+  requireOption(mode === undefined || mode === chosen, `the mode "${mode}" contradicts another option. ${advice}`);
   return chosen;
 }
 

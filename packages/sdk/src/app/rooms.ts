@@ -71,7 +71,10 @@ export interface Rooms<State, Calls, Reads> {
 /** The rooms of all names. Watches and lists yield the states that users know, so the state has no type here. */
 export type AllRooms = KeyedClient<unknown, AppCall, unknown, AppQuery, AppAnswer>;
 
-const AT_ARGUMENTS = { options: argument.options({ ...READ_OPTIONS, idempotencyKey: argument.anything }) };
+const AT_ARGUMENTS = {
+  id: argument.anything,
+  options: argument.options({ ...READ_OPTIONS, idempotencyKey: argument.anything }),
+};
 const keyStart = argument.text();
 const LIST_ARGUMENTS = { options: argument.options({ ...READ_OPTIONS, prefix: keyStart, after: keyStart }) };
 const WATCH_ARGUMENTS = { options: argument.options({ ...CALL_OPTIONS, prefix: keyStart, cursor: keyStart }) };
@@ -83,25 +86,26 @@ export function connectRooms(client: Client): AllRooms {
 
 export function roomsClient(all: AllRooms, room: AnyRoom): Rooms<unknown, unknown, unknown> {
   const start = `${room.name}/`;
-  const listOptions = (method: string, options: KeysOptions = {}): KeysOptions => {
-    argument.checkArguments(method, LIST_ARGUMENTS, [options]);
+  const listOptions = (method: string, values: readonly [options?: KeysOptions | undefined]): KeysOptions => {
+    argument.checkArguments(method, LIST_ARGUMENTS, values);
+    const [options = {}] = values;
     return { ...options, prefix: start + (options.prefix ?? ""), after: start + (options.after ?? "") };
   };
   return {
     at(id, options?: RoomOptions) {
-      if (options !== undefined) argument.checkArguments("room.at", AT_ARGUMENTS, [options]);
+      argument.checkArguments("room.at", AT_ARGUMENTS, arguments);
       return roomHandle(all, room, id, options);
     },
-    async *keys(options) {
-      for await (const key of withRoomErrors(all.keys(listOptions("keys", options)), start))
+    async *keys(...values) {
+      for await (const key of withRoomErrors(all.keys(listOptions("keys", values)), start))
         yield key.slice(start.length);
     },
-    async *entries(options) {
-      for await (const [key, state] of withRoomErrors(all.entries(listOptions("entries", options)), start))
+    async *entries(...values) {
+      for await (const [key, state] of withRoomErrors(all.entries(listOptions("entries", values)), start))
         yield [key.slice(start.length), state];
     },
     watchAll(options = {}) {
-      argument.checkArguments("watchAll", WATCH_ARGUMENTS, [options]);
+      argument.checkArguments("watchAll", WATCH_ARGUMENTS, arguments);
       const watch = all.watchAll({ ...options, prefix: start + (options.prefix ?? "") });
       return {
         get cursor() {
@@ -135,7 +139,17 @@ function roomHandle(
   const readOptions = options?.idempotencyKey === undefined ? options : { ...options, idempotencyKey: undefined };
   const ask = (query: AppQuery): Promise<unknown> =>
     client.read(query, readOptions).then((answer) => valueOf(client.key, answer), explain);
-  const handle = { id, read: () => ask(null), watch: () => withRoomErrors(client.watch(callOptions), client.key) };
+  const handle = {
+    id,
+    read() {
+      argument.checkArguments("room.read", {}, arguments);
+      return ask(null);
+    },
+    watch() {
+      argument.checkArguments("room.watch", {}, arguments);
+      return withRoomErrors(client.watch(callOptions), client.key);
+    },
+  };
   addCalls(handle, room.queries, (name, input) => ask([name, input]));
   const send = (call: AppCall): Promise<unknown> => client.call(call, callOptions);
   return addCalls(handle, room.methods, (name, input) => {
@@ -173,7 +187,11 @@ export function deferredRoom(
       (answer) => valueOf(key, answer),
       (error: unknown) => Promise.reject(inUsersWords(error, key)),
     );
-  const handle = addCalls({ read: () => ask(null) }, room.queries, (name, input) => ask([name, input]));
+  const read = (...values: readonly unknown[]): Promise<unknown> => {
+    argument.checkArguments("room.read", {}, values);
+    return ask(null);
+  };
+  const handle = addCalls({ read }, room.queries, (name, input) => ask([name, input]));
   return addCalls(handle, room.methods, (name, input) => {
     try {
       view.call([name, input, 0]);

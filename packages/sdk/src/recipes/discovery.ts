@@ -1,6 +1,5 @@
 import {
   argument,
-  asWrite,
   type AsyncClosable,
   forwardAbort,
   hasCode,
@@ -14,7 +13,7 @@ import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { findParts } from "../connection-parts.ts";
 import { pauseAfter, recipeWaitsOut } from "./holding.ts";
-import { NAME_RULE } from "./name-rule.ts";
+import { NAME_RULE, QUORATE_RULE } from "./name-rule.ts";
 import { addressesIn, announcementKey, announcementValue, followService } from "./service-keys.ts";
 import { toolsOf } from "./tools.ts";
 
@@ -58,9 +57,8 @@ export interface DiscoveredService extends AsyncClosable {
  * ```
  */
 export async function announce(quorate: Quorate, service: string, address: string): Promise<Announcement> {
-  // The type has no options, but a program in JavaScript may pass some.
-  const values = [service, address, arguments[3]];
-  argument.checkArguments("announce", asWrite({ service: NAME_RULE, address: argument.text(1, 512) }), values);
+  const rules = { quorate: QUORATE_RULE, service: NAME_RULE, address: argument.text(1, 512) };
+  argument.checkArguments("announce", rules, arguments);
   const announcement = new KeptAnnouncement(quorate, announcementKey(service, address));
   await announcement.start();
   return announcement;
@@ -91,6 +89,7 @@ class KeptAnnouncement implements Announcement {
   }
 
   async close(): Promise<void> {
+    argument.checkArguments("announcement.close", {}, arguments);
     this.#closing.abort();
     await this.#running;
     await waitBriefly(toolsOf(this.#quorate).clock, this.#closing.signal, this.#withdraw(), () => undefined);
@@ -195,8 +194,12 @@ export async function discover(
   service: string,
   options: { readonly onChange?: (addresses: readonly string[]) => void } = {},
 ): Promise<DiscoveredService> {
-  const rules = { service: NAME_RULE, options: argument.options({ onChange: argument.callback }) };
-  argument.checkArguments("discover", rules, [service, options]);
+  const rules = {
+    quorate: QUORATE_RULE,
+    service: NAME_RULE,
+    options: argument.options({ onChange: argument.callback }),
+  };
+  argument.checkArguments("discover", rules, arguments);
   // Programs call `pick` for each request, so the list is kept until an announcement or the client's cluster changes.
   let cached: { readonly clusterMark: string; readonly addresses: readonly string[] } | null = null;
   const followed = await followService(quorate, service, (addresses) => {
@@ -214,12 +217,16 @@ export async function discover(
       // A copy, because a program in JavaScript may sort or shorten it.
       return [...currentAddresses()];
     },
-    pick: () => {
+    pick() {
+      argument.checkArguments("discover.pick", {}, arguments);
       const addresses = currentAddresses();
       return addresses[Math.floor(toolsOf(quorate).random() * addresses.length)];
     },
     ended: followed.ended,
-    close: () => followed.close(),
+    async close() {
+      argument.checkArguments("discover.close", {}, arguments);
+      await followed.close();
+    },
     [Symbol.asyncDispose]: () => followed.close(),
   };
 }

@@ -1,6 +1,7 @@
 import { argument, type AsyncClosable, QuorateError, warn } from "@quorate/base";
 import type { KvEntry } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
+import { QUORATE_RULE } from "./name-rule.ts";
 
 /** A configuration that follows its key. `await using` closes it at the end of the block. */
 export interface LiveConfig<T> extends AsyncClosable {
@@ -47,7 +48,8 @@ export async function liveConfig<T>(
   options: LiveConfigOptions<T> = {},
 ): Promise<LiveConfig<T>> {
   const callbacks = argument.options({ onChange: argument.callback, onInvalid: argument.callback });
-  argument.checkArguments("liveConfig", { check: argument.callback, options: callbacks }, [check, options]);
+  const rules = { quorate: QUORATE_RULE, key: argument.text(1), check: argument.callback, options: callbacks };
+  argument.checkArguments("liveConfig", rules, arguments);
   const { onChange, onInvalid = warn } = options;
   const parseEntry = (entry: KvEntry | null): T => {
     try {
@@ -85,7 +87,10 @@ export async function liveConfig<T>(
       return current;
     },
     ended: followed.ended,
-    close: () => followed.close(),
+    async close() {
+      argument.checkArguments("liveConfig.close", {}, arguments);
+      await followed.close();
+    },
     [Symbol.asyncDispose]: () => followed.close(),
   };
 }

@@ -62,7 +62,6 @@ export function rateLimiter(quorate: Quorate, name: string, limit: RateLimit): R
   return new KvRateLimiter(quorate, name, limit);
 }
 
-const TRY_ARGUMENTS = asWrite({});
 const ACQUIRE_ARGUMENTS = asWrite({ options: argument.options({ signal: argument.abortSignal }) });
 
 class KvRateLimiter implements RateLimiter {
@@ -76,13 +75,13 @@ class KvRateLimiter implements RateLimiter {
     this.#limit = { limit, periodMs };
   }
 
-  tryAcquire(...surplus: readonly unknown[]): Promise<boolean> {
-    argument.checkArguments("rateLimiter.tryAcquire", TRY_ARGUMENTS, surplus);
+  tryAcquire(): Promise<boolean> {
+    argument.checkArguments("rateLimiter.tryAcquire", {}, arguments);
     return new Promise((resolve, reject) => this.#queue().add({ waits: false, resolve, reject }));
   }
 
   async acquire(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    argument.checkArguments("rateLimiter.acquire", ACQUIRE_ARGUMENTS, [options]);
+    argument.checkArguments("rateLimiter.acquire", ACQUIRE_ARGUMENTS, arguments);
     const { signal = new AbortController().signal } = options;
     const aborted = (): QuorateError =>
       new QuorateError(

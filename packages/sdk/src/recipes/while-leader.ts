@@ -2,6 +2,7 @@ import { argument, errorAfterWorkBegan, forwardAbort } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { holdLimitOf, whileHolding } from "./holding.ts";
+import { QUORATE_RULE } from "./name-rule.ts";
 
 /** Options of {@link whileLeader}. */
 export interface WhileLeaderOptions {
@@ -48,10 +49,12 @@ export async function whileLeader(
   options: WhileLeaderOptions = {},
 ): Promise<void> {
   const rules = {
+    quorate: QUORATE_RULE,
+    name: argument.text(1),
     work: argument.callback,
     options: argument.options({ signal: argument.abortSignal, holdMsMax: argument.duration }),
   };
-  argument.checkArguments("whileLeader", rules, [work, options]);
+  argument.checkArguments("whileLeader", rules, arguments);
   const { signal = new AbortController().signal } = options;
   let hasBegun = false;
   const lead = async (stopSignal: AbortSignal, held: HeldLock): Promise<void> => {

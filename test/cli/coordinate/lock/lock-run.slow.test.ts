@@ -97,7 +97,7 @@ describe("quorate lock run", () => {
           const lines = createInterface({ input: shell.stdout })[Symbol.asyncIterator]();
           const pid = Number((await lines.next()).value);
           assert.ok(runs(pid));
-          await connection.lock.forceRelease(name, { reason: "test" });
+          await connection.lock.forceRelease(name, { allHolders: true, reason: "test" });
           await connection.lock.acquire(name, { timeoutMs: 0 });
           assert.ok(!runs(pid));
           let last = "";
