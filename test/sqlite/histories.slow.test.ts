@@ -60,7 +60,7 @@ for (const seed of sampleRows([3, 4, 5, 6])) {
         if (kind !== "keyed") return pick(replicas).transaction(work, { ...options, retry: kind !== "once" });
         for (const idempotencyKey = `${++elements}`; ; await world.sleep(50)) {
           const seen = await pick(replicas)
-            .transaction(work, { timeoutMs: 1000, idempotencyKey })
+            .transaction(work, { timeoutMs: 1000, idempotencyKey, request: steps })
             .catch(requireExpected);
           if (seen !== undefined) return seen;
         }

@@ -112,7 +112,7 @@ test(
       const renaming = "UPDATE files SET name = upper(name) WHERE name = ?";
       const [, { changes }] = await Promise.all([db.run(INSERT, [db.name, MB]), db.run(renaming, [db.name])]);
       assert.equal(changes, 1);
-      return db.transaction(importOnce, { idempotencyKey: "import" });
+      return db.transaction(importOnce, { idempotencyKey: "import", request: "files" });
     }
     assert.equal(new Set(await Promise.all(replicas.map(write))).size, 1);
     for (const db of [...replicas, await open("late")]) assert.equal(await firstValue(db, SIZE), 5_000_000);
@@ -157,9 +157,12 @@ test("the statement that crosses 64 MiB fails, and so does its transaction", NEE
   assert.equal(await firstValue(db, SIZE), 0);
 });
 
-test("half a surrogate pair is stored as on a file", NEEDS_SQLITE, async (t) => {
+test("half a surrogate pair is refused, with advice that works", NEEDS_SQLITE, async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
-  await db.transaction((tx) => tx.run(INSERT, ["😀😀".slice(0, 3), null]));
+  const insert = (name: string) => db.transaction((tx) => tx.run(INSERT, [name, null]));
+  const cut = "😀😀".slice(0, 3);
+  await assert.rejects(insert(cut), { code: "BAD_OPTION", message: /toWellFormed/u });
+  await insert(cut.toWellFormed());
   assert.equal(await firstValue(db, "SELECT name FROM files"), "😀\uFFFD");
 });
 

@@ -145,7 +145,7 @@ test("a function that reads or throws appends nothing, and never sees two states
 
 test("all transactions with one idempotency key return the first result", NEEDS_SQLITE, async (t) => {
   const { replicas } = await startReplicas(t, BANK);
-  const [[db], key] = [replicas, { idempotencyKey: "k" }];
+  const [[db], key] = [replicas, { idempotencyKey: "k", request: "deposit" }];
   const work = (name) => async (tx) => ({
     name,
     cents: await deposit(tx),
@@ -154,12 +154,41 @@ test("all transactions with one idempotency key return the first result", NEEDS_
   const results = await Promise.all(replicas.map((each) => each.transaction(work(each.name), key)));
   const again = await db.transaction(() => assert.fail("it must not run"), key);
   assert.deepEqual(results, [again, again, again]);
-  await assert.rejects(db.run(ADD, [], key), /another call/u);
+  await assert.rejects(db.run(ADD, [], { idempotencyKey: "k" }), /another call/u);
   await assert.rejects(
-    db.transaction((tx) => tx.run(ADD).then(() => tx), { idempotencyKey: "l" }),
+    db.transaction((tx) => tx.run(ADD).then(() => tx), { idempotencyKey: "l", request: "deposit" }),
     { code: "BAD_OPTION" },
   );
   assert.equal(await balance(db), 1);
+});
+
+test("an idempotency key needs a request, and is refused for another one", NEEDS_SQLITE, async (t) => {
+  const { replicas } = await startReplicas(t, BANK);
+  const [db] = replicas;
+  await assert.rejects(db.transaction(deposit, { idempotencyKey: "k" }), { code: "BAD_OPTION", message: /request/u });
+  // They race, so the losers learn of the winner only at their commit.
+  const ends = await Promise.allSettled(
+    replicas.map((each, cents) => each.transaction(deposit, { idempotencyKey: "k", request: { to: "ann", cents } })),
+  );
+  const cents = ends.findIndex(({ status }) => status === "fulfilled");
+  assert.deepEqual(ends.map(({ reason }) => reason?.code).sort(), ["REFUSED", "REFUSED", undefined]);
+  const repeat = (request) => db.transaction(() => assert.fail("it must not run"), { idempotencyKey: "k", request });
+  assert.equal(await repeat({ cents, to: "ann" }), 1);
+  await assert.rejects(repeat("refund"), { ...REFUSED, message: /another request/u });
+  assert.equal(await balance(db), 1);
+
+  await db.exec("DROP TABLE quorate_requests");
+  assert.equal(await repeat("refund"), 1, "a result that 0.8.0 has stored matches every request");
+});
+
+test("a failed transaction leaves its key free, and distinct keys do not conflict", NEEDS_SQLITE, async (t) => {
+  const { replicas } = await startReplicas(t, BANK);
+  const overdraw = (tx) => tx.run("UPDATE accounts SET cents = -1");
+  await assert.rejects(replicas[0].transaction(overdraw, { idempotencyKey: "0", request: "overdraw" }), REFUSED);
+  let runs = 0;
+  const add = async (tx) => void (await tx.run(ADD), (runs += 1));
+  await Promise.all(replicas.map((db, index) => db.transaction(add, { idempotencyKey: `${index}`, request: "add" })));
+  assert.deepEqual([runs, await balance(replicas[0])], [3, 3]);
 });
 
 test("plain writes neither starve a slow transaction, nor make a long one quadratic", NEEDS_SQLITE, async (t) => {
@@ -265,7 +294,7 @@ test("a commit without an answer has an unknown outcome, and its key settles it"
     cluster,
   } = await startReplicas(t, BANK);
   await db.transaction(deposit);
-  const options = { idempotencyKey: "k", timeoutMs: 1000 };
+  const options = { idempotencyKey: "k", request: "deposit", timeoutMs: 1000 };
   const deafen = async () => void world.cut(cluster.nodes, db.client, { isOneWay: true });
   await assert.rejects(
     db.transaction((tx) => deposit(tx, deafen), options),

@@ -52,6 +52,7 @@ export {
   scheduleLocksOf,
   SHARED_SCOPE,
 } from "./app/app-scope.ts";
+export { onceOf } from "./app/once.ts";
 export { ENDINGS_KEYSPACE } from "./app/queues.ts";
 export type { QueueJob } from "./app/queue-types.ts";
 export type { LiveTableQuery, TablePage, TableQuery } from "./app/tables/types.ts";

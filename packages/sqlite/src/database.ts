@@ -16,8 +16,10 @@ import { COMMAND_OPTIONS, SQL_RULE, STATEMENTS_RULE, toStoredValues, VALUES_RULE
 import { Coordinator } from "./transactions/coordinator.ts";
 import { toUserError } from "./errors.ts";
 import { migrate, MIGRATIONS_RULE } from "./migrations/migrate.ts";
+import { requireValues } from "./commands/parameters.ts";
 import { readRows } from "./commands/statements.ts";
 import { FILE_RULE, FileKeeper } from "./file/store.ts";
+import { KeyedRequest } from "./transactions/requests.ts";
 import { WriteLock } from "./transactions/write-lock.ts";
 import type {
   SqlCallOptions,
@@ -39,19 +41,19 @@ const ARGUMENTS = {
   file: FILE_RULE,
   options: argument.optional(argument.fields({ onWarning: argument.optional(argument.callback) })),
 };
-const OPTIONS = argument.exactOptions({ ...CALL_OPTIONS, ...COMMAND_OPTIONS });
+const OPTIONS = argument.options({ ...CALL_OPTIONS, ...COMMAND_OPTIONS });
 const LIST_ARGUMENTS = { statements: STATEMENTS_RULE, options: OPTIONS };
 const FUNCTION_ARGUMENTS = {
   work: argument.callback,
-  options: argument.exactOptions({ ...CALL_OPTIONS, ...COMMAND_OPTIONS, retry: argument.flag }),
+  options: argument.options({ ...CALL_OPTIONS, ...COMMAND_OPTIONS, retry: argument.flag, request: argument.anything }),
 };
 const METHOD_ARGUMENTS = {
   run: { sql: SQL_RULE, values: VALUES_RULE, options: OPTIONS },
-  migrate: { migrations: MIGRATIONS_RULE, options: argument.exactOptions(CALL_OPTIONS) },
+  migrate: { migrations: MIGRATIONS_RULE, options: argument.options(CALL_OPTIONS) },
   exec: { script: SQL_RULE, options: OPTIONS },
-  read: { sql: SQL_RULE, values: VALUES_RULE, options: argument.exactOptions(CALL_OPTIONS) },
+  read: { sql: SQL_RULE, values: VALUES_RULE, options: argument.options(CALL_OPTIONS) },
   readLocal: { sql: SQL_RULE, values: VALUES_RULE },
-  backup: { path: FILE_RULE, options: argument.exactOptions(CALL_OPTIONS) },
+  backup: { path: FILE_RULE, options: argument.options(CALL_OPTIONS) },
   close: null,
 };
 
@@ -74,18 +76,21 @@ export async function replicateSqlite(
   file: string,
   options: ReplicateOptions = {},
 ): Promise<SqliteDatabase> {
-  argument.checkArguments("replicateSqlite", ARGUMENTS, [q, name, file, options]);
+  argument.checkArguments("replicateSqlite", ARGUMENTS, arguments);
   const keeper = new FileKeeper(file, options);
   const { replica, coordinator } = await startReplica(q, name, keeper, options);
   async function transaction(
     work: readonly SqlStatement[] | ((tx: SqlTransaction) => unknown),
-    given?: SqlTransactionOptions,
+    given: SqlTransactionOptions = {},
   ): Promise<unknown> {
     const isFunction = typeof work === "function";
-    argument.checkArguments("db.transaction", isFunction ? FUNCTION_ARGUMENTS : LIST_ARGUMENTS, [work, given]);
-    return isFunction ? coordinator.transact(work, given) : coordinator.write(work, given);
+    argument.checkArguments("db.transaction", isFunction ? FUNCTION_ARGUMENTS : LIST_ARGUMENTS, arguments);
+    return isFunction
+      ? coordinator.transact(work, { ...given, keyed: KeyedRequest.of(given) })
+      : coordinator.write(work, given);
   }
   function readLocal<Row>(sql: string, values: SqlValues = []): SqlRows<Row> {
+    requireValues(sql, values);
     replica.ended.throwIfAborted();
     try {
       return readRows(keeper.reader, sql, toStoredValues(values)) as SqlRows<Row>;
@@ -99,6 +104,7 @@ export async function replicateSqlite(
     migrate: (migrations, given) => migrate(db, migrations, given),
     exec: async (script, given) => void (await coordinator.write(script, given)),
     async read(sql, values = [], given = {}) {
+      requireValues(sql, values);
       // The caller may change its values during the wait.
       const stored = toStoredValues(values);
       await replica.barrier(given);

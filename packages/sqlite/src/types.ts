@@ -6,7 +6,7 @@ import type { LogEntry, ReplicatedStore, StoreReplica } from "@quorate/sdk";
 export type SqlValue = null | number | bigint | string | Uint8Array;
 /** A boolean is stored as 1 or 0, and a date as its ISO text. */
 export type SqlInput = SqlValue | boolean | Date | ArrayBufferView;
-/** The parameters of a statement: an array for `?`, or an object for named parameters. */
+/** The parameters of a statement: an array for `?`, or an object for named parameters. Each needs a value, which may be null. */
 export type SqlValues = readonly SqlInput[] | Readonly<Record<string, SqlInput>>;
 export type SqlStatement = readonly [sql: string, values?: SqlValues];
 export type SqlRow = Record<string, SqlValue>;
@@ -124,6 +124,8 @@ export interface SqlTransactionOptions extends SqlCallOptions {
    * runs the function once. A conflict then throws `REFUSED`, with the `sqliteCode` 517. The default is true.
    */
   readonly retry?: boolean;
+  /** Required with an `idempotencyKey`: plain data that describes the operation. The key is `REFUSED` for another request. */
+  readonly request?: unknown;
 }
 
 export interface SqlMigration {

@@ -7,8 +7,9 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { argument, type QuorateError, sharedInRelease } from "@quorate/base";
 import { SCHEMA_PRAGMAS } from "../commands/authorizer.ts";
-import { SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
+import { SQL_RULE, STORED_VALUES_RULE, toStoredValues } from "../commands/command.ts";
 import { calls, changesRows, foreignKeysSetBy, isQuery, splitScript, type Tokens } from "../commands/outline.ts";
+import { requireValues } from "../commands/parameters.ts";
 import { readRows } from "../commands/statements.ts";
 import { Refusal, RESULT } from "../driver.ts";
 import { toUserError } from "../errors.ts";
@@ -41,7 +42,7 @@ export interface OrmTransaction {
   endFunction(): void;
 }
 
-const ARGUMENTS = { sql: SQL_RULE, values: VALUES_RULE };
+const ARGUMENTS = { sql: SQL_RULE, values: STORED_VALUES_RULE };
 const COUNTERS = ["last_insert_rowid", "changes", "total_changes"];
 const connections = /* @__PURE__ */ sharedInRelease("sqlite.ormConnections", new WeakMap<Coordinator, OrmConnection>());
 
@@ -53,11 +54,13 @@ export function connectionOf(db: SqliteDatabase, caller: string): OrmConnection 
 
 export function parseQuery(sql: string, values: readonly SqlInput[] = [], wanted: Query["wanted"] = "all"): Query {
   argument.checkArguments("a query of the ORM", ARGUMENTS, [sql, values]);
+  requireValues(sql, values);
   const [first, second] = splitScript(sql);
   const tokens = first !== undefined && second === undefined ? first.tokens : [];
   const isRead = isQuery(tokens) || SCHEMA_PRAGMAS.includes(pragmaNameOf(tokens));
-  // The caller may change its values while the query waits.
-  return { sql, tokens, values: toStoredValues(values) as SqlInput[], isRead, wanted };
+  // The caller may change its values while the query waits. As on a file, NaN becomes NULL.
+  const stored = (toStoredValues(values) as SqlInput[]).map((value) => (Number.isNaN(value) ? null : value));
+  return { sql, tokens, values: stored, isRead, wanted };
 }
 
 export class OrmConnection {

@@ -4,7 +4,7 @@
  * There is one exception. drizzle-kit rebuilds tables after `PRAGMA foreign_keys = OFF`, which a file ignores within that
  * transaction, so that cascades delete rows. Here the pragma works, and its migration gets a transaction of its own.
  */
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 import { controlOf, foreignKeysSetBy, splitScript } from "../commands/outline.ts";
 import { quoteName } from "../driver.ts";
 import { countRows } from "../migrations/migration-connection.ts";
@@ -38,6 +38,7 @@ const RECORD = /^INSERT INTO `(.+)` \("hash", "created_at"\) VALUES\('\w+', '(\d
  */
 export function drizzleMigrator(db: SqliteDatabase): (queries: readonly string[]) => Promise<void> {
   const connection = connectionOf(db, "drizzleMigrator");
+  argument.checkArguments("drizzleMigrator", { db: argument.anything }, arguments);
   const newTransaction = [parseQuery("COMMIT"), parseQuery("BEGIN")];
   return async (queries) => {
     const migrations = splitMigrations(queries);

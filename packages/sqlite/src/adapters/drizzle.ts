@@ -40,8 +40,9 @@ interface Scope {
 }
 
 const ARGUMENTS = {
+  db: argument.anything,
   create: argument.callback,
-  options: argument.exactOptions({ timeoutMs: argument.duration, retry: argument.flag }),
+  options: argument.options({ timeoutMs: argument.duration, retry: argument.flag }),
 };
 /** The rows of each result, as objects. */
 const objectsOf = new WeakMap<object, SqlRow[]>();
@@ -71,7 +72,7 @@ export function openDrizzle<Orm extends object>(
   } = {},
 ): Orm {
   const connection = connectionOf(db, "openDrizzle");
-  argument.checkArguments("openDrizzle", ARGUMENTS, [create, options]);
+  argument.checkArguments("openDrizzle", ARGUMENTS, arguments);
   const scopes = new AsyncLocalStorage<Scope>();
   const query: DrizzleQuery = async (sql, params, method) => {
     const scope = openScope(scopes.getStore());

@@ -9,6 +9,7 @@ import { argument } from "@quorate/base";
 import { OWN_TABLES } from "../commands/authorizer.ts";
 import { foreignKeysSetBy } from "../commands/outline.ts";
 import { quoteName } from "../driver.ts";
+import { REQUESTS_TABLE } from "../transactions/requests.ts";
 import type {
   SqliteDatabase,
   SqlInput,
@@ -91,8 +92,12 @@ export function kyselyDialect<Dialect extends object>(
   } = {},
 ): Dialect {
   const pool: Pool = { connection: connectionOf(db, "kyselyDialect"), owner: null, waiting: [] };
-  const rules = { SqliteDialect: argument.callback, options: argument.exactOptions({ timeoutMs: argument.duration }) };
-  argument.checkArguments("kyselyDialect", rules, [SqliteDialect, options]);
+  const rules = {
+    db: argument.anything,
+    SqliteDialect: argument.callback,
+    options: argument.options({ timeoutMs: argument.duration }),
+  };
+  argument.checkArguments("kyselyDialect", rules, arguments);
   const base = new SqliteDialect({} as never) as BaseDialect;
   const onSavepoint = (verb: string) => async (connection: KyselyConnection, name: string) =>
     void (await connection.executeQuery({ sql: `${verb} ${quoteName(name)}`, parameters: [] }));
@@ -134,7 +139,7 @@ export function kyselyDialect<Dialect extends object>(
       const introspector = base.createIntrospector(kysely);
       const getTables = introspector.getTables.bind(introspector);
       introspector.getTables = async (given) =>
-        (await getTables(given)).filter(({ name }) => !OWN_TABLES.includes(name));
+        (await getTables(given)).filter(({ name }) => !OWN_TABLES.includes(name) && name !== REQUESTS_TABLE);
       return introspector;
     },
   });

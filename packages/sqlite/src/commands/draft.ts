@@ -1,7 +1,7 @@
 /** The statements that a transaction has run so far, and a hash of what they have returned (docs/internals/protocol-sqlite.md). */
 import { createHash, type Hash } from "node:crypto";
 import { argument, brandClass } from "@quorate/base";
-import { SQL_RULE, VALUES_RULE } from "./command.ts";
+import { SQL_RULE, STORED_VALUES_RULE } from "./command.ts";
 import { extendedCodeOf, primaryCodeOf, Refusal, RESULT } from "../driver.ts";
 import { type Entries, ENTRY_BYTES_MAX, exceedsEntry, requireWithinLimit, split, type Upload } from "./parts.ts";
 import { readRecords, RecordWriter } from "./records.ts";
@@ -117,7 +117,7 @@ export function* stepsOfRecords(records: Iterable<unknown>): Generator<Step> {
 }
 
 function checkStep(text: unknown, values: unknown): Step {
-  const expected = SQL_RULE(text) || VALUES_RULE(values ?? []);
+  const expected = SQL_RULE(text) || STORED_VALUES_RULE(values ?? []);
   if (expected !== "") throw new Refusal(`a part of a step is not ${expected}`);
   return [text as string, values as Step[1]];
 }

@@ -15,7 +15,7 @@
  */
 import { argument } from "@quorate/base";
 import { CallAuthorizer, MIGRATION_FLAGS, OWN_TABLES, type StatementEffects } from "./authorizer.ts";
-import { COMMAND_OPTIONS, SEED_BYTES, SQL_RULE, STATEMENTS_RULE } from "./command.ts";
+import { COMMAND_OPTIONS, SEED_BYTES, SQL_RULE, STORED_STATEMENTS_RULE } from "./command.ts";
 import {
   COMMIT_FIELDS,
   type CommitCommand,
@@ -56,7 +56,7 @@ const COMMAND_FIELDS: argument.Signature = {
   sqlite: argument.wholeNumber(1, 1),
   dateMs: argument.wholeNumber(0, Date.UTC(10_000, 0) - 1),
   seed: (seed) => (seed instanceof Uint8Array && seed.length === SEED_BYTES ? "" : `${SEED_BYTES} bytes`),
-  sql: argument.anyOf(SQL_RULE, STATEMENTS_RULE),
+  sql: argument.anyOf(SQL_RULE, STORED_STATEMENTS_RULE),
   ...Object.fromEntries(Object.entries(COMMAND_OPTIONS).map(([name, rule]) => [name, argument.optional(rule)])),
 };
 const COMMAND_RULE = argument.exactFields(COMMAND_FIELDS);
@@ -65,7 +65,7 @@ const LARGE_CALL_RULE = argument.exactFields({
   sqlite: argument.wholeNumber(3, 3),
   parts: UPLOAD_RULE,
 });
-const ALL_COMMIT_FIELDS = { ...COMMAND_FIELDS, sql: STATEMENTS_RULE, ...COMMIT_FIELDS };
+const ALL_COMMIT_FIELDS = { ...COMMAND_FIELDS, sql: STORED_STATEMENTS_RULE, ...COMMIT_FIELDS };
 const COMMIT_RULES = {
   2: argument.exactFields(ALL_COMMIT_FIELDS),
   3: argument.exactFields({

@@ -7,9 +7,9 @@ import type { SqlCommand, SqlValue } from "../types.ts";
 export const CREATE_CALLS =
   "CREATE TABLE quorate_calls (id INTEGER PRIMARY KEY, key TEXT UNIQUE, date_ms INTEGER, request BLOB, result BLOB)";
 
-const KEEP_MS = 24 * 3_600_000;
+export const KEEP_MS: number = 24 * 3_600_000;
 /** These stay whatever their date, so that one caller with a wrong clock cannot expire the latest keys. */
-const KEEP_COUNT = 10_000;
+export const KEEP_COUNT = 10_000;
 const EXPIRE = `DELETE FROM quorate_calls WHERE id IN (SELECT id FROM quorate_calls ORDER BY id LIMIT 2)
   AND id <= (SELECT max(id) FROM quorate_calls) - ${KEEP_COUNT} AND abs(date_ms - ?) > ${KEEP_MS}`;
 

@@ -17,6 +17,7 @@ import { DatabaseFile } from "./file.ts";
 import { copyDatabase, makeScratchFolder } from "./scratch-copy.ts";
 import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
 import { placeDatabase, writeInRun } from "./simulated.ts";
+import { requireMixedValues } from "../commands/parameters.ts";
 import { SlowCommands } from "../commands/slow-commands.ts";
 import { narrow, prepareOne, toArguments } from "../commands/statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "../types.ts";
@@ -26,7 +27,7 @@ import { checkCall, FORMAT_MAX, formatOf, hasOutcome } from "../versions/formats
 export const FILE_RULE: argument.ArgumentRule = (file) =>
   typeof file === "string" && file !== "" && file !== ":memory:" ? "" : "the path of a file";
 
-const ARGUMENTS = { file: FILE_RULE, options: argument.exactOptions({ onWarning: argument.callback }) };
+const ARGUMENTS = { file: FILE_RULE, options: argument.options({ onWarning: argument.callback }) };
 /** The lock of a file does not keep out a second store of the same process. */
 const openPaths = /* @__PURE__ */ sharedByCopies("sqlite.openPaths", new Set<string>());
 
@@ -42,7 +43,7 @@ const openPaths = /* @__PURE__ */ sharedByCopies("sqlite.openPaths", new Set<str
  * ```
  */
 export function sqliteStore(file: string, options: SqliteStoreOptions = {}): SqliteStore {
-  argument.checkArguments("sqliteStore", ARGUMENTS, [file, options]);
+  argument.checkArguments("sqliteStore", ARGUMENTS, arguments);
   return new FileKeeper(file, options).store;
 }
 
@@ -278,6 +279,7 @@ export class FileKeeper {
   #query(sql: string, given: readonly unknown[]): SqlRow[] {
     const [named, listed] = isNamed(given[0]) ? [given[0], given.slice(1)] : [{}, given];
     argument.checkArguments("query", { sql: SQL_RULE, values: VALUES_RULE, named: VALUES_RULE }, [sql, listed, named]);
+    requireMixedValues(sql, listed.length, named);
     const statement = prepareOne(this.reader, sql);
     statement.setReadBigInts(true);
     const rows = statement.all(toStoredValues(named), ...toArguments(toStoredValues(listed as SqlValues)));

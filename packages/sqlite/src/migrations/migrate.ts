@@ -8,12 +8,16 @@ import { countRows, runMigration } from "./migration-connection.ts";
 
 const CREATE = "CREATE TABLE IF NOT EXISTS quorate_migrations (name TEXT PRIMARY KEY, applied_at TEXT)";
 const RECORD = "INSERT OR IGNORE INTO quorate_migrations VALUES (?, datetime())";
-const MIGRATION_RULE = argument.fields({ name: argument.text(1), up: argument.anyOf(SQL_RULE, argument.callback) });
+const MIGRATION_RULE = argument.knownFields({
+  name: argument.text(1),
+  up: argument.anyOf(SQL_RULE, argument.callback),
+});
 
 export const MIGRATIONS_RULE: argument.ArgumentRule = (list) => {
-  if (!Array.isArray(list) || [...list].some((migration) => MIGRATION_RULE(migration) !== ""))
-    return "a list of { name, up }, where up is a script or a function";
-  return new Set(list.map(({ name }: SqlMigration) => name)).size === list.length ? "" : "a list with distinct names";
+  const expected = argument.listOf(MIGRATION_RULE)(list);
+  if (expected !== "") return expected;
+  const names = (list as SqlMigration[]).map(({ name }) => name);
+  return new Set(names).size === names.length ? "" : "a list with distinct names";
 };
 
 export async function migrate(

@@ -15,6 +15,7 @@ import { MIGRATION_FLAGS } from "../commands/authorizer.ts";
 import { toStoredValues, toWellFormed } from "../commands/command.ts";
 import type { Step } from "../commands/draft.ts";
 import { controlOf, foreignKeysSetBy, pragmaSetBy, splitScript, type Tokens } from "../commands/outline.ts";
+import { requireValues } from "../commands/parameters.ts";
 import { quoteName, Refusal, RESULT } from "../driver.ts";
 import { toUserError } from "../errors.ts";
 import { TX_ARGUMENTS } from "../transactions/attempt.ts";
@@ -133,6 +134,8 @@ class MigrationConnection {
   }
 
   async #runStep([sql, values]: Step): Promise<SqlRunResult> {
+    // A script must not commit its first statements before a later one is refused.
+    requireValues(sql, values);
     const none: SqlRunResult = { rows: [], arrays: [], changes: 0, lastInsertRowid: 0 };
     if (values === null) {
       for (const { text, tokens } of splitScript(sql)) await this.#runStatement([text, null], tokens);

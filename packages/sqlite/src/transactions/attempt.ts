@@ -12,8 +12,10 @@ import { toUserError } from "../errors.ts";
 import type { Executor } from "../commands/executor.ts";
 import type { DatabaseFile } from "../file/file.ts";
 import { requirePairedBegins, turnsForeignKeysOff } from "../commands/outline.ts";
+import { requireValues } from "../commands/parameters.ts";
 import { toRunResult } from "../commands/statements.ts";
 import type { SqlCommand, SqlRunResult, SqlTransaction, SqlValues } from "../types.ts";
+import type { KeyedRequest } from "./requests.ts";
 
 /** A draft takes the lock once its replays exceed this, so that its cost stays linear. */
 const REPLAYS_PER_STEP = 4;
@@ -62,7 +64,7 @@ export class Attempt {
   }
 
   /** Returns what the function has returned, if the draft may commit. */
-  async run<T>(work: (tx: SqlTransaction) => T | PromiseLike<T>): Promise<T> {
+  async run<T>(work: (tx: SqlTransaction) => T | PromiseLike<T>, keyed?: KeyedRequest): Promise<T> {
     let value: T;
     try {
       value = await work(this.tx);
@@ -72,6 +74,8 @@ export class Attempt {
     }
     if (this.#failure !== null) throw this.#failure;
     if (this.#hasTurnedKeysOff) await this.#requireNoNewOrphans();
+    if (keyed !== undefined)
+      await this.#runStep([keyed.toScript(this.#host.file().reader, this.draft.header.dateMs), null]);
     return value;
   }
 
@@ -137,6 +141,7 @@ export class Attempt {
 
   #inspect([sql, values]: Step): void {
     const { draft } = this;
+    requireValues(sql, values);
     if (values === null) requirePairedBegins(sql);
     const hasForeignKeys = draft.header.foreignKeys !== false;
     if (draft.isMigration && hasForeignKeys && turnsForeignKeysOff(sql)) {

@@ -12,14 +12,17 @@ import { decodeCbor, encodeCbor, QuorateError, reasonOf } from "@quorate/base";
 import { makeCommand } from "../commands/command.ts";
 import { Conflict } from "../commands/draft.ts";
 import { RESULT } from "../driver.ts";
-import { requireResults, toUserError } from "../errors.ts";
+import { requireResults, restate, toUserError } from "../errors.ts";
 import type { SqlTransaction, SqlTransactionOptions } from "../types.ts";
 import { Attempt } from "./attempt.ts";
 import { FunctionRun } from "./function-run.ts";
+import type { KeyedRequest } from "./requests.ts";
 import type { Writer } from "./writer.ts";
 
 export interface TransactionPlan extends SqlTransactionOptions {
   readonly isMigration?: boolean;
+  /** Comes with an idempotency key. */
+  readonly keyed?: KeyedRequest | undefined;
 }
 
 export type Work<T> = (tx: SqlTransaction) => T | PromiseLike<T>;
@@ -33,7 +36,7 @@ export async function runTransaction<T>(writer: Writer, work: Work<T>, plan: Tra
     const attempt = newAttempt(writer, plan);
     const run = new FunctionRun(writer, () => attempt.validate());
     try {
-      return await finish(writer, attempt, run, work);
+      return await finish(writer, attempt, run, work, plan.keyed);
     } catch (error) {
       if (!attempt.isStale) throw error;
       if (run.hasWrittenOutside) throw notRepeatable(retry);
@@ -63,15 +66,23 @@ function newAttempt(writer: Writer, plan: TransactionPlan): Attempt {
   });
 }
 
-async function finish<T>(writer: Writer, attempt: Attempt, run: FunctionRun, work: Work<T>): Promise<T> {
+async function finish<T>(
+  writer: Writer,
+  attempt: Attempt,
+  run: FunctionRun,
+  work: Work<T>,
+  keyed?: KeyedRequest,
+): Promise<T> {
   const { draft } = attempt;
-  const hasKey = draft.header.idempotencyKey !== undefined;
-  const first = hasKey ? attempt.findFirstValue() : null;
-  if (first !== null) return decodeCbor(first) as T;
+  const hasKey = keyed !== undefined;
+  if (hasKey) {
+    const first = attempt.findFirstValue();
+    if (first !== null) return storedValue(writer, keyed, first) as T;
+  }
   let value: T;
   try {
     // Borrowers that outlive the function need the connection.
-    const running = attempt.run((tx) => run.call(() => work(tx))).finally(() => attempt.drop());
+    const running = attempt.run((tx) => run.call(() => work(tx)), keyed).finally(() => attempt.drop());
     value = await writer.unlessStopped(run.withLoans(running));
   } finally {
     attempt.drop();
@@ -87,7 +98,23 @@ async function finish<T>(writer: Writer, attempt: Attempt, run: FunctionRun, wor
   }
   attempt.isStale = result.sqliteCode === RESULT.busySnapshot;
   const [stored] = requireResults(result);
-  return hasKey ? (decodeCbor(stored!.arrays[0]![0] as Uint8Array) as T) : value;
+  return hasKey ? (storedValue(writer, keyed, stored!.arrays[0]![0] as Uint8Array) as T) : value;
+}
+
+/** Even after a commit, the value may be that of another transaction, which has committed with the same key just before. */
+function storedValue(writer: Writer, keyed: KeyedRequest, bytes: Uint8Array): unknown {
+  let isOwn: boolean;
+  try {
+    isOwn = keyed.matches(writer.host.file().reader);
+  } catch (error) {
+    throw restate(
+      toUserError(error),
+      "unknown",
+      "A transaction with this idempotency key has committed. Repeat the call for its result.",
+    );
+  }
+  if (!isOwn) throw keyed.refusal();
+  return decodeCbor(bytes);
 }
 
 function notRepeatable(isOptimistic: boolean): QuorateError {
