@@ -209,7 +209,7 @@ test("an added group is opened and saved, but not one that has left since the st
   node.opened[0].leave();
   await change(catalogOf(2, { initialCount: 1 }, READY), 6);
   assert.deepEqual([opened(), (await readFile())!.groups.length, node.warnings.length], [[2, 3], 2, 1]);
-  assert.match(node.warnings[0]!, /groups=4, which has no effect: the cluster has 1 initial groups/);
+  assert.match(node.warnings[0]!, /with 4 groups, and this cluster has 1 initial groups/);
   assert.deepEqual((await start(catalogOf(1, {}, READY), { context: { groupCount: 1 } })).node.warnings, []);
 });
 

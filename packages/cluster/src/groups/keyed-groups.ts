@@ -361,8 +361,8 @@ export class KeyedGroups {
     const count = initialCountOf(this.#knownGroups.map);
     if (this.#openedCount === 0 && groupCount !== null && groupCount !== count)
       warn(
-        "option-ignored",
-        `node ${node} was started with groups=${groupCount}, which has no effect: the cluster has ${count} initial groups. To add groups, run: quorate group add`,
+        "nodes-differ",
+        `node ${node} would begin a new cluster with ${groupCount} groups, and this cluster has ${count} initial groups. Set groups=${count}. To add groups, run: quorate group add`,
       );
     if (this.#openedCount < this.#knownGroups.groups.length) this.#openGroups(this.#knownGroups, incarnation);
     this.#renewGroups(this.#knownGroups, incarnation);

@@ -1,6 +1,6 @@
 /** The names of the events in the node's log (docs/reference/events.md). `NodeEvent` of the server describes them. */
 export type WarningKind =
-  | "option-ignored"
+  | "nodes-differ"
   | "effect-failed"
   | "room-log"
   | "room-warning"
