@@ -27,6 +27,6 @@ trackStatements();
  * ```
  */
 export async function simulate(options: SimulationOptions): Promise<ApplicationResult> {
-  checkOptions(options);
+  checkOptions(arguments);
   return simulateApplication(withCompiledModules(options));
 }

@@ -103,7 +103,7 @@ export function actor<State, Message, Result, Resource = undefined>(
   functions: ActorFunctions<State, Message, Result, Resource, State | LiteralHint<State>> &
     RequiresEncodable<[State, Message, Result]>,
 ): ActorDefinition<State, Message, Result, Resource> {
-  argument.checkArguments("actor", { definition: knownFields(functionRules) }, [functions]);
+  argument.checkArguments("actor", { definition: knownFields(functionRules) }, arguments);
   const { name, timeoutMs = TIMEOUT_MS } = functions;
   const initial = encodeValue(functions.initial, `The initial state of the actor "${name}"`, "BAD_OPTION");
   return { name, functions: functions as ActorFunctions<State, Message, Result, Resource>, timeoutMs, initial };

@@ -62,10 +62,10 @@ const UNREADABLE = Symbol("unreadable");
 /** See `EmbeddedNode.local`. */
 export async function openLocalState<State>(
   node: LocalNode,
-  machine: { readonly name: string },
-  options?: CallOptions,
+  ...values: [machine: { readonly name: string }, options?: CallOptions | undefined]
 ): Promise<LocalState<State>> {
-  argument.checkArguments("local", LOCAL_ARGUMENTS, [machine, options]);
+  argument.checkArguments("local", LOCAL_ARGUMENTS, values);
+  const [machine, options] = values;
   const { name } = machine;
   const own = node.machines.find((each) => each.name === name);
   if (own === undefined) {
@@ -98,7 +98,7 @@ class ReducerReader<State> implements LocalState<State> {
   }
 
   async barrier(options: CallOptions = {}): Promise<void> {
-    argument.checkArguments("barrier", BARRIER_ARGUMENTS, [options]);
+    argument.checkArguments("barrier", BARRIER_ARGUMENTS, arguments);
     const { clock } = this.#node;
     const tooLate = (code: "DEADLINE" | "ABORTED", why: string): QuorateError => {
       const advice = code === "DEADLINE" ? ". Check that this node reaches a majority, or allow more time" : "";
@@ -114,7 +114,7 @@ class ReducerReader<State> implements LocalState<State> {
   }
 
   subscribe(listener: (state: State) => unknown, onUnreadable?: (error: QuorateError) => unknown): () => void {
-    argument.checkArguments("subscribe", SUBSCRIBE_ARGUMENTS, [listener, onUnreadable]);
+    argument.checkArguments("subscribe", SUBSCRIBE_ARGUMENTS, arguments);
     let told: unknown = NOTHING;
     return this.#replica.applied.listen(() => {
       const found = this.#find();

@@ -90,7 +90,7 @@ async function appendOne(run: Run, known: KnownLog, caller: Caller, { length, li
   const expectedEnd = condition === "end" ? known.plain.last : undefined;
   const { index, error } = await known
     .open(caller.client)
-    .append(value, { ...options, idempotencyKey, expectedEnd })
+    .append(value, { ...options, idempotencyKey, ...(condition === "end" && { expectedEnd }) })
     .then(
       (index) => ({ index, error: undefined }),
       (error) => ({ index: undefined, error }),

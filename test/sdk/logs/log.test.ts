@@ -126,7 +126,14 @@ test("an append checks its expected end, and refuses the conditions that it cann
       detail: { last: 1 },
     });
   await assert.rejects(log.append("b", { expectedEnd: `${position}@0123456789ab` }), { code: "LOG_CHANGED" });
-  for (const options of [{ expectedIndex: 1 }, { ifRevision: 1 }, { expectedEnd: "" }, { idempotencyKey: "" }])
+  for (const options of [
+    { expectedIndex: 1 },
+    { ifRevision: 1 },
+    { expectedEnd: "" },
+    { expectedEnd: undefined },
+    { expectedDelivery: "Monday" },
+    { idempotencyKey: "" },
+  ])
     await assert.rejects(log.append("b", options), { code: "BAD_OPTION" });
   for (const method of ["append", "appendAtCommit"])
     await assert.rejects(
@@ -137,7 +144,7 @@ test("an append checks its expected end, and refuses the conditions that it cann
     await Promise.all([log.append("b", { expectedEnd: position }), log.append("c", { expectedEnd: 2 })]),
     [2, 3],
   );
-  assert.equal(await log.append("d", { expectedDelivery: "Monday" }), 4, "a field of the caller's own is ignored");
+  assert.equal(await log.append("d", {}), 4);
 });
 
 test("transactions that append at their commits do not conflict, whichever groups their keys are in", async (t) => {

@@ -297,6 +297,10 @@ test("an empty store does not replace the data of the replicas", async (t) => {
   await replica.call("a");
   const empty = { ...listStore(), hasUnreplicatedData: () => false };
   await assert.rejects(q.seed("db", empty, { replace: true }), { code: "BAD_OPTION", message: /is empty/u });
+  await assert.rejects(q.seed("db", listStore(), { name: undefined, replace: true }), {
+    code: "BAD_OPTION",
+    message: /name is undefined/u,
+  });
   await assert.rejects(q.seed("db", empty), {
     code: "REFUSED",
     message: /leave out seed.*rebuilds a file that was lost/u,

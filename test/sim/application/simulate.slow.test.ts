@@ -164,6 +164,20 @@ test("wrong options are refused, and the option `machine` with advice that works
   assert.equal(failure, null, failure?.text);
 });
 
+test("unknown options, also of a process, and surplus arguments are refused", async () => {
+  const main = () => undefined;
+  const options = { nodes: 0, seeds: 1, processes: { main } };
+  const rows = [
+    { values: [{ ...options, invariant: [] }], message: /"invariants" in place of "invariant"/u },
+    { values: [{ ...options, processes: { a: { main, restart: false } } }], message: /without "restart"/u },
+    { values: [options, { seeds: 5 }], message: /further argument/u },
+  ];
+  for (const { values, message } of rows)
+    await assert.rejects(Reflect.apply(simulate, undefined, values), { code: "BAD_OPTION", message });
+  const { failure } = await simulate({ ...options, processes: { a: ({ random }) => void random(undefined as never) } });
+  assert.match(failure!.witness, /random: what must be a number/u);
+});
+
 test("machineSuite takes several machines, and checks their effects, also those of timers", () => {
   const payer = (pay: (room: Room) => void) =>
     keyed(

@@ -55,7 +55,10 @@ const optionsRule: argument.ArgumentRule = (value) => {
   if (headers !== undefined && send !== undefined) return "an object with headers or with send, not with both";
   return argument.options({ headers: headersRule, send: argument.callback })(value);
 };
-const CALL_OPTIONS = { options: argument.options({ timeoutMs: argument.duration, signal: argument.abortSignal }) };
+const CALL_ARGUMENTS = {
+  message: argument.anything,
+  options: argument.options({ timeoutMs: argument.duration, signal: argument.abortSignal }),
+};
 
 /** The service under which the workers of a kind of actor announce their URLs. */
 export function serviceOf(actor: string): string {
@@ -66,23 +69,21 @@ const callers = new WeakMap<KvConnection["client"], ActorCaller>();
 
 export function actorClient<State, Message, Result, Resource>(
   quorate: KvConnection,
-  definition: ActorDefinition<State, Message, Result, Resource>,
-  options: ActorClientOptions = {},
+  ...values: [definition: ActorDefinition<State, Message, Result, Resource>, options?: ActorClientOptions | undefined]
 ): ActorClient<Message, Result> {
-  argument.checkArguments("q.actor", { definition: ACTOR_RULE, options: optionsRule }, [definition, options]);
+  argument.checkArguments("q.actor", { definition: ACTOR_RULE, options: optionsRule }, values);
+  const [definition, options = {}] = values;
   const { headers = {}, send = sendByFetch(headers) } = options;
   const caller = callers.get(quorate.client) ?? createCaller(quorate);
   callers.set(quorate.client, caller);
   return {
-    at(key, surplus?: unknown) {
-      argument.checkArguments("at", { key: KEY_RULE }, [key]);
+    at(key) {
+      argument.checkArguments("at", { key: KEY_RULE }, arguments);
       return {
         key,
         async call(message, callOptions = {}) {
-          refuseIdempotencyKey("q.actor", options);
-          refuseIdempotencyKey("actor.at", surplus);
           refuseIdempotencyKey("call", callOptions);
-          argument.checkArguments("call", CALL_OPTIONS, [callOptions]);
+          argument.checkArguments("call", CALL_ARGUMENTS, arguments);
           const { timeoutMs = defaultTimeoutOf(quorate.client, CALL_TIMEOUT_MS) } = callOptions;
           const limits = { ...callOptionsOf(callOptions), timeoutMs };
           return (await caller.call(definition as AnyActor, key, message, send, limits)) as Result;

@@ -64,6 +64,10 @@ const SERVE_ARGUMENTS: argument.Signature = {
     onError: argument.optional(argument.callback),
   }),
 };
+const WORKER_ARGUMENTS = {
+  receive: { request: (value: unknown) => (value instanceof Uint8Array ? "" : "bytes") },
+  close: null,
+};
 
 /**
  * Makes this process a worker for some kinds of actors, and announces it to their callers.
@@ -84,7 +88,7 @@ export async function serveActors(
   actors: readonly AnyActor[],
   options: ServeActorsOptions,
 ): Promise<ActorWorker> {
-  argument.checkArguments("serveActors", SERVE_ARGUMENTS, [quorate, actors, options]);
+  argument.checkArguments("serveActors", SERVE_ARGUMENTS, arguments);
   const { url, idleMs = IDLE_MS } = options;
   const { client, kv } = quorate;
   const { clock, newId } = partsOf(quorate);
@@ -116,8 +120,7 @@ export async function serveActors(
   const close = (): Promise<void> => (closing ??= worker.close().then(withdraw));
   return {
     handler: (request, response) => void answerHttp(request, response, receive).catch(onError),
-    receive,
-    close,
+    ...argument.withCheckedArguments("worker", { receive, close }, WORKER_ARGUMENTS),
     [Symbol.asyncDispose]: close,
   };
 }
@@ -156,7 +159,6 @@ async function announceAll(
 }
 
 function decodeRequest(bytes: Uint8Array): CallRequest {
-  argument.checkArguments("receive", { request: (value) => (value instanceof Uint8Array ? "" : "bytes") }, [bytes]);
   if (bytes.length > REQUEST_BYTES_MAX)
     throw new QuorateError("TOO_LARGE", "not-applied", `A request may have at most ${REQUEST_BYTES_MAX} bytes.`);
   try {

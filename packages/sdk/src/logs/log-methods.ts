@@ -1,5 +1,5 @@
 /** `q.log`: the public object, which checks its arguments. */
-import { argument, asWrite, Knob, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import { argument, Knob, QuorateError } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { CALL_OPTIONS, callOptionsOf, PARTICIPANT } from "@quorate/machine";
 import { storedKeyOf, USABLE_KEY } from "../app/idempotency-key.ts";
@@ -25,24 +25,29 @@ const APPEND_OPTIONS = argument.options({
 });
 const LOG_ARGUMENTS = {
   append: {
-    ...asWrite({ value: argument.anything, options: OPTIONS }),
-    options(options: unknown) {
-      const condition = findCondition(options, "expectedEnd");
-      return condition === undefined
-        ? APPEND_OPTIONS(options)
-        : `an object without "${condition}", which append cannot check. Use "expectedEnd"`;
-    },
+    value: argument.anything,
+    options: (options: unknown) =>
+      APPEND_OPTIONS(options) ||
+      (isGivenAsUndefined(options, "expectedEnd")
+        ? "an object whose expectedEnd is an index or a position, not undefined. To append at any end, leave it out"
+        : ""),
   },
-  read: { options: argument.exactOptions({ ...CALL_OPTIONS, after: PLACE, limit: argument.wholeNumber(1) }) },
+  read: { options: argument.options({ ...CALL_OPTIONS, after: PLACE, limit: argument.wholeNumber(1) }) },
   follow: {
-    options: argument.exactOptions({ after: PLACE, limit: argument.wholeNumber(1), signal: argument.abortSignal }),
+    options: argument.options({ after: PLACE, limit: argument.wholeNumber(1), signal: argument.abortSignal }),
   },
   end: { options: OPTIONS },
   trim: { before: PLACE, options: OPTIONS },
 };
+const IN_TRANSACTION = { value: argument.anything };
 const IDLE_APPENDERS_MAX = new Knob("logs.idleAppendersMax", 256);
 
 const storedLogs = new WeakMap<object, StoredLog>();
+
+/** For an option whose absence widens a write. Its value may come from a request that lacks it. */
+export function isGivenAsUndefined(options: unknown, name: string): boolean {
+  return typeof options === "object" && options !== null && name in options && Reflect.get(options, name) === undefined;
+}
 
 /** @param log - what `q.log` has returned. */
 export function storedLogOf(log: ReplicatedLog): StoredLog {
@@ -157,35 +162,15 @@ function viewLog<Value>(log: StoredLog, appender: () => Appender, scope: RunScop
     return appends().add(log.keys[PARTICIPANT]!.view(scope), [encodeLogValue(value)]);
   };
   return {
-    append(value, surplus?: unknown) {
+    append(value) {
       // It throws at once, so that the transaction fails even if nobody awaits the append.
-      refuseConditions("log.append", surplus);
+      argument.checkArguments("log.append", IN_TRANSACTION, arguments);
       return add(value);
     },
-    appendAtCommit(value, surplus?: unknown) {
-      refuseConditions("log.appendAtCommit", surplus);
+    appendAtCommit(value) {
+      argument.checkArguments("log.appendAtCommit", IN_TRANSACTION, arguments);
       run.noteUse();
       appends().defer(encodeLogValue(value));
     },
   };
-}
-
-function refuseConditions(method: string, options: unknown): void {
-  refuseIdempotencyKey(method, options);
-  const condition = findCondition(options, "");
-  if (condition === undefined) return;
-  const expected = `an object without "${condition}". Within a transaction, check the index that append returns`;
-  argument.checkArguments(method, { options: () => expected }, [options]);
-}
-
-/** Names a condition on the end of a log. A field of the caller's own, such as `expectedDelivery`, does not match. */
-const CONDITION =
-  /^(?:expect(?:ed)?|if)(?:Last|Next)?(?:End|Index|Length|Match|Offset|Position|Revision|Seq(?:uence)?|Version)?$/u;
-
-/** A caller who passes an option such as `expectedIndex` or `ifRevision` relies on a check, so a warning is not enough. */
-function findCondition(options: unknown, known: string): string | undefined {
-  if (typeof options !== "object" || options === null) return undefined;
-  return Object.entries(options).find(
-    ([name, value]) => value !== undefined && name !== known && CONDITION.test(name),
-  )?.[0];
 }

@@ -25,8 +25,8 @@ export interface LogAppendOptions extends CallOptions {
    * adds nothing. With another value, it is `REFUSED`. A key from a user's request must include that user.
    */
   readonly idempotencyKey?: string | undefined;
-  /** The index or position that the last entry must have; 0 for an empty log. Otherwise the append is `REFUSED`. */
-  readonly expectedEnd?: number | string | undefined;
+  /** The index or position that the last entry must have; 0 for an empty log. Otherwise the append is `REFUSED`. It must not be `undefined`. */
+  readonly expectedEnd?: number | string;
 }
 
 /** A log within `transact`. */

@@ -44,7 +44,7 @@ const namedStores: argument.ArgumentRule = (value) => {
  */
 export function registers(options: RegistersOptions): Registers {
   const stores = argument.listOf(CONNECTION_RULE, 1, STORES_MAX);
-  const quorum = checkOptions("registers", options, stores, () => options.stores.length);
+  const quorum = checkOptions("registers", arguments, stores, () => options.stores.length);
   const byPlace = new Map(options.stores.map((store, index) => [`${index + 1}`, store]));
   const handle = new QuorumRegisters(options.name, byPlace, options, false);
   return argument.withCheckedArguments<Registers>("registers", handle, signaturesOf(options.name, quorum));
@@ -65,9 +65,9 @@ export function registers(options: RegistersOptions): Registers {
  */
 export function ringRegisters(options: RingRegistersOptions): RingRegisters {
   const { abortSignal, duration, flag, listOf, oneOf } = argument;
-  const quorum = checkOptions("ringRegisters", options, namedStores, () => NAMED_STORES_MAX);
+  const quorum = checkOptions("ringRegisters", arguments, namedStores, () => NAMED_STORES_MAX);
   const stores = new Map(Object.entries(options.stores));
-  const changeFields = argument.exactOptions({
+  const changeFields = argument.options({
     add: listOf(oneOf(...stores.keys())),
     remove: listOf(storeName),
     n: quorum,
@@ -92,16 +92,16 @@ export function ringRegisters(options: RingRegistersOptions): RingRegisters {
 /** Returns the rule for W and R. `quorumMax` is called once the stores are known to be valid. */
 function checkOptions(
   functionName: string,
-  options: unknown,
+  values: ArrayLike<unknown>,
   stores: argument.ArgumentRule,
   quorumMax: () => number,
 ): argument.ArgumentRule {
   const { checkArguments, fields, knownFields, optional, wholeNumber } = argument;
   const required = { name: NAME_RULE, stores };
-  checkArguments(functionName, { options: fields(required) }, [options]);
+  checkArguments(functionName, { options: fields(required) }, values);
   const quorum = wholeNumber(1, quorumMax());
   const all = knownFields({ ...required, n: optional(quorum), w: optional(quorum), r: optional(quorum) });
-  checkArguments(functionName, { options: all }, [options]);
+  checkArguments(functionName, { options: all }, values);
   return quorum;
 }
 

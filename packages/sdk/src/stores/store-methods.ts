@@ -3,7 +3,7 @@ import { argument, asWrite, QuorateError } from "@quorate/base";
 import { CALL_OPTIONS } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { LATCH, LogLatch } from "../logs/latch.ts";
-import { type AppenderOf, cacheAppenders, LOG_NAME_RULE, logMethods } from "../logs/log-methods.ts";
+import { type AppenderOf, cacheAppenders, isGivenAsUndefined, LOG_NAME_RULE, logMethods } from "../logs/log-methods.ts";
 import { type LogConnection, StoredLog } from "../logs/stored-log.ts";
 import { GuardedStore } from "./local/guarded-store.ts";
 import { seedStore } from "./seed.ts";
@@ -27,7 +27,7 @@ const STORE_FIELDS = {
 };
 const REPLICATE_ARGUMENTS = {
   store: argument.fields(STORE_FIELDS),
-  options: argument.exactOptions({
+  options: argument.options({
     name: STORE_NAME_RULE,
     snapshotBytes: argument.wholeNumber(1),
     trim: argument.flag,
@@ -41,7 +41,7 @@ const SEED_ARGUMENTS = {
     load: argument.callback,
     setPosition: argument.callback,
   }),
-  options: argument.exactOptions({
+  options: argument.options({
     name: STORE_NAME_RULE,
     replace: argument.flag,
     laterWrites: (choice) => (choice === "keep" || choice === "discard" ? "" : '"keep" or "discard"'),
@@ -51,10 +51,7 @@ const SEED_ARGUMENTS = {
 const REPLICA_ARGUMENTS = {
   call: asWrite({
     command: argument.anything,
-    options: argument.options({
-      ...CALL_OPTIONS,
-      expectedEnd: () => 'left out, because only "append" of a log checks it',
-    }),
+    options: OPTIONS,
   }),
   barrier: { options: OPTIONS },
   compare: { options: OPTIONS },
@@ -74,7 +71,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
       appenderOf(log).append(entry, options, { latch: options[LATCH] }, reservation);
   return {
     async replicate(name, store, options = {}) {
-      argument.checkArguments("replicate", { name: LOG_NAME_RULE, ...REPLICATE_ARGUMENTS }, [name, store, options]);
+      argument.checkArguments("replicate", { name: LOG_NAME_RULE, ...REPLICATE_ARGUMENTS }, arguments);
       if ((store.save === undefined) !== (store.load === undefined))
         throw badStore('a store needs both "save" and "load", or neither.');
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
@@ -102,9 +99,14 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
       };
     },
     async seed(name, store, options = {}) {
-      argument.checkArguments("seed", { name: LOG_NAME_RULE, ...SEED_ARGUMENTS }, [name, store, options]);
+      argument.checkArguments("seed", { name: LOG_NAME_RULE, ...SEED_ARGUMENTS }, arguments);
       if (options.laterWrites !== undefined && options.replace !== true)
         throw new QuorateError("BAD_OPTION", "not-applied", "seed: the option laterWrites needs replace: true.");
+      if (options.replace === true && isGivenAsUndefined(options, "name")) {
+        const message =
+          "seed: the option name is undefined. To replace the store that has no name, leave the option out.";
+        throw new QuorateError("BAD_OPTION", "not-applied", message);
+      }
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
       await guarded.open();
       try {

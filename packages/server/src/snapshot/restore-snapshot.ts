@@ -60,7 +60,7 @@ export interface RestoredCluster extends SavedCluster {
  * ```
  */
 export async function restoreSnapshot(options: RestoreSnapshotOptions): Promise<RestoredCluster> {
-  argument.checkArguments("restoreSnapshot", RESTORE_SNAPSHOT_ARGUMENTS, [options]);
+  argument.checkArguments("restoreSnapshot", RESTORE_SNAPSHOT_ARGUMENTS, arguments);
   const { file, data, nodes } = options;
   const groups = await readSavedFile(file);
   const saved = toSavedCluster(groups);

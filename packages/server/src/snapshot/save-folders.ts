@@ -64,7 +64,7 @@ export interface SavedFolders extends SavedCluster {
  * ```
  */
 export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFolders> {
-  argument.checkArguments("saveFolders", SAVE_FOLDERS_ARGUMENTS, [options]);
+  argument.checkArguments("saveFolders", SAVE_FOLDERS_ARGUMENTS, arguments);
   const { data, file, skippedSteps = [] } = options;
   const machines = machinesOfNode(options);
   const damage: string[] = [];

@@ -32,7 +32,7 @@ import type { SaveSnapshotOptions } from "./snapshot-options.ts";
  * ```
  */
 export async function saveSnapshot(quorate: Quorate, options: SaveSnapshotOptions): Promise<SavedCluster> {
-  argument.checkArguments("saveSnapshot", SAVE_SNAPSHOT_ARGUMENTS, [quorate, options]);
+  argument.checkArguments("saveSnapshot", SAVE_SNAPSHOT_ARGUMENTS, arguments);
   const write = (downloads: readonly WriteSnapshot[]): ReturnType<typeof writeSavedFile> =>
     writeSavedFile(options.file, downloads);
   return toSavedCluster(await downloadCluster(quorate, createNodeClock(), options, randomUUID, write));

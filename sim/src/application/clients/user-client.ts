@@ -10,6 +10,7 @@ import type { FileSettings } from "../files/settings.ts";
 import type { LoadTools } from "../options.ts";
 import { mayGoOn } from "../platform/busy-loops.ts";
 import { findCallSite } from "../platform/call-site.ts";
+import { checkTool } from "./tool-arguments.ts";
 import { Connections } from "./connections.ts";
 import type { Identity } from "../platform/context.ts";
 import { isHalted } from "../platform/death.ts";
@@ -167,21 +168,44 @@ export class UserClient {
       {
         number,
         clock: this.machine.process.clock,
-        sleep: (ms) => new Promise((resolve) => void this.#after(ms, resolve)),
-        isLoaded: () => {
+        sleep: (...values) =>
+          new Promise((resolve) => {
+            checkTool("sleep", values);
+            this.#after(values[0], resolve);
+          }),
+        isLoaded: (...values) => {
+          checkTool("isLoaded", values);
           story.beginRound(this.name);
           return mayGoOn("isLoaded") && this.#stage.isLoaded();
         },
-        violated: (witness) => {
-          if (!isHalted()) run.fail("U1", witness);
+        violated: (...values) => {
+          checkTool("violated", values);
+          if (!isHalted()) run.fail("U1", values[0]);
         },
-        hit: (condition) => story.count(condition),
-        note: (text) => void (story.add("note", this.name, String(text), findCallSite().line).isOfUser = true),
+        hit: (...values) => {
+          checkTool("hit", values);
+          story.count(values[0]);
+        },
+        note: (...values) => {
+          checkTool("note", values);
+          story.add("note", this.name, String(values[0]), findCallSite().line).isOfUser = true;
+        },
         faults: scriptedFaults(this.#stage, this.machine),
       },
       draws,
       (draw) => tellDraw(story, this.name, draw),
     );
-    return { ...tools, signal: this.#load.signal };
+    return {
+      ...tools,
+      random: (...values) => {
+        checkTool("random", values);
+        return tools.random(...values);
+      },
+      draw: (...values: Parameters<LoadTools["draw"]>) => {
+        checkTool("draw", values);
+        return tools.draw(...values) as never;
+      },
+      signal: this.#load.signal,
+    };
   }
 }

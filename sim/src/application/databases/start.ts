@@ -45,7 +45,7 @@ const ARGUMENTS = {
  * ```
  */
 export async function startPostgres(options: DatabaseOptions = {}): Promise<Database> {
-  checkCall("startPostgres", options);
+  checkCall("startPostgres", arguments);
   return start((await import("./postgres/server.ts")).POSTGRES, options);
 }
 
@@ -66,12 +66,12 @@ export async function startPostgres(options: DatabaseOptions = {}): Promise<Data
  * ```
  */
 export async function startRedis(options: DatabaseOptions = {}): Promise<Database> {
-  checkCall("startRedis", options);
+  checkCall("startRedis", arguments);
   return start((await import("./redis/server.ts")).REDIS, options);
 }
 
-function checkCall(name: string, options: DatabaseOptions): void {
-  argument.checkArguments(name, ARGUMENTS, [options]);
+function checkCall(name: string, values: ArrayLike<unknown>): void {
+  argument.checkArguments(name, ARGUMENTS, values);
   if (findContext() !== undefined)
     throw new QuorateError(
       "BAD_OPTION",
@@ -92,7 +92,12 @@ async function start(kind: ServerKind, { setUp, timeoutMs = TIMEOUT_MS }: Databa
     createDecoder: kind.createDecoder,
     serve: (run) => void new Relay(run, server, timeoutMs),
   });
-  const database = { main, spared: true, stop, [Symbol.asyncDispose]: stop };
-  // `simulate` warns of each field that is not a setting of a process.
+  const database = {
+    main,
+    spared: true,
+    ...argument.withCheckedArguments("database", { stop }, { stop: null }),
+    [Symbol.asyncDispose]: stop,
+  };
+  // `simulate` refuses each field that is not a setting of a process.
   return Object.defineProperty(database, "stop", { enumerable: false });
 }

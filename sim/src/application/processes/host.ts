@@ -16,6 +16,7 @@ import { haltIfDead } from "../platform/death.ts";
 import type { ClientStage } from "../clients/stage.ts";
 import type { StepCounter } from "../clients/steps.ts";
 import { COUNTED_OF_HOSTS } from "../story/story.ts";
+import { checkTool } from "../clients/tool-arguments.ts";
 import type { UserClient } from "../clients/user-client.ts";
 import { copy, copyArgument } from "./copy.ts";
 import { Disk } from "../faults/disk.ts";
@@ -83,7 +84,9 @@ export class Host {
       takeStep: (step) => this.#changeFile(life, step),
       beginSync: (path) => this.#beginSync(life, path),
     };
-    const send = (to: unknown, message: unknown): void => {
+    const send = (...values: [to: unknown, message: unknown]): void => {
+      checkTool("net.send", values);
+      const [to, message] = values;
       this.#send(life, String(to), message);
       haltIfDead(send);
     };
@@ -91,9 +94,21 @@ export class Host {
       name: this.name,
       net: {
         send,
-        listen: (listener) => this.#listen(life, listener),
+        listen: (...values) => {
+          checkTool("net.listen", values);
+          this.#listen(life, values[0]);
+        },
       },
-      disk: { read: () => this.#read(life), append: (record) => this.#append(life, record) },
+      disk: {
+        read: (...values) => {
+          checkTool("disk.read", values);
+          return this.#read(life);
+        },
+        append: (...values) => {
+          checkTool("disk.append", values);
+          return this.#append(life, values[0]);
+        },
+      },
     };
   }
 

@@ -108,15 +108,15 @@ const WARNINGS_MAX = 10;
 /** Stands for all warnings about files, among those that were printed. */
 const ANY_FILE = "file";
 
-export function checkOptions(options: SimulationOptions): void {
-  // As an unknown option, `machine` would cause only a warning, and the simulation would run without the machine.
-  if ((options as { readonly machine?: unknown } | undefined)?.machine !== undefined) {
+export function checkOptions(values: ArrayLike<unknown>): void {
+  const options = (values[0] ?? {}) as SimulationOptions;
+  if ((options as { readonly machine?: unknown }).machine !== undefined) {
     const message =
       "simulate: there is no option machine. Pass machines: [yourMachine], and make next a list too. " +
       "Clients and invariants then call it by q.machine(yourMachine), or by q.keyed(yourMachine) if it is keyed.";
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
-  argument.checkArguments("simulate", ARGUMENTS, [options]);
+  argument.checkArguments("simulate", ARGUMENTS, values);
   if (options.clients === undefined && options.processes === undefined)
     throw new QuorateError(
       "BAD_OPTION",

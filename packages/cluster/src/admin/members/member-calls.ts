@@ -25,15 +25,15 @@ interface MembersContext extends Pick<MemberTask, "clock" | "warn"> {
 }
 
 export function createClusterMembers(context: MembersContext): ClusterMembers {
-  const { exactOptions, flag, optional, wholeNumber } = argument;
+  const { flag, optional, options, wholeNumber } = argument;
   const node = wholeNumber(1, 1023);
-  const addition = { node, options: exactOptions({ ...CALL_OPTIONS, force: flag }) };
+  const addition = { node, options: options({ ...CALL_OPTIONS, force: flag }) };
   return argument.withCheckedArguments<ClusterMembers>("members", new MemberCalls(context), {
-    list: { options: exactOptions(CALL_OPTIONS) },
+    list: { options: options(CALL_OPTIONS) },
     add: addition,
     replace: addition,
-    remove: { node, options: exactOptions({ ...CALL_OPTIONS, force: flag, allowFewer: flag }) },
-    handOver: { to: optional(node), options: exactOptions(CALL_OPTIONS) },
+    remove: { node, options: options({ ...CALL_OPTIONS, force: flag, allowFewer: flag }) },
+    handOver: { to: optional(node), options: options(CALL_OPTIONS) },
   });
 }
 
