@@ -246,6 +246,7 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "reference/api/recipes 6": MAIL,
   "reference/api/registers 0": {
     needs: "three clusters",
+    prelude: 'await registers({ name: "plain", stores: sites.map((address) => connect(address)) }).repair();',
     edit: {
       why: "its hosts do not exist, and another page has registers of that name",
       from: '["east:7401", "west:7401", "north:7401"].map((address) => connect(address));\nconst status = registers({ name: "status"',
