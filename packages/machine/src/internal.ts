@@ -40,13 +40,7 @@ export {
   type LeaseTime,
   type DueKey,
 } from "@quorate/base";
-export type {
-  KeyedAskQuery,
-  KeyedListQuery,
-  KeyedMachineDefinition,
-  KeyedShape,
-  KeyedOptions,
-} from "./rooms/keyed/definition.ts";
+export type { KeyedAskQuery, KeyedMachineDefinition, KeyedShape, KeyedOptions } from "./rooms/keyed/definition.ts";
 export { keyed } from "./rooms/keyed/keyed.ts";
 export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./rooms/reducer/replies.ts";
 export { SESSION_LIMITS } from "./session/limits.ts";
