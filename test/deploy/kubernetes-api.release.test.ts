@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { test, type TestContext } from "node:test";
 import { parseAllDocuments } from "yaml";
-import { ROOT, withoutHistory } from "../compat/releases.ts";
+import { RELEASES, ROOT, withoutHistory } from "../compat/releases.ts";
 import { Testbed } from "../etcd/servers.ts";
 import { exampleFile, lacks, readExample } from "./files.ts";
 import { lacksKubernetes, startApi } from "./kubernetes-api.ts";
@@ -32,7 +32,7 @@ test(
   },
 );
 
-for (const commit of ["6162fca6", "db6003e8", "de18ddc5", "76aa5958", "0c18ab4f", "0c4bb7a6", "f177962b"] as const) {
+for (const commit of RELEASES.slice(1)) {
   test(`the file upgrades that of ${commit}`, { skip: skip || withoutHistory(commit) }, async (context) => {
     const api = await startApiOnEtcd(context);
     const old = execFileSync("git", ["show", `${commit}:deploy/kubernetes.yaml`], { cwd: ROOT, encoding: "utf8" });

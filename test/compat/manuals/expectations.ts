@@ -246,6 +246,8 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "reference/api/recipes 6": MAIL,
   "reference/api/registers 0": {
     needs: "three clusters",
+    // Its page says to run `repair()` before the first use.
+    prelude: `await registers({ name: "plain", stores: sites.map((address) => connect(address)) }).repair();`,
     prelude: 'await registers({ name: "plain", stores: sites.map((address) => connect(address)) }).repair();',
     edit: {
       why: "its hosts do not exist, and another page has registers of that name",
