@@ -50,9 +50,12 @@ test("an export names the tenants that it leaves out, or has them all in a file 
   );
   const file = entries.map((entry) => `${JSON.stringify(entry)}\n`).join("");
   const mixed = entries.toSorted((one, other) => one.key.localeCompare(other.key));
-  const input = [...mixed.map((entry) => ({ id: 7, ...entry, value: "old" })), ...mixed];
-  const imported = await run("kv import --keyspace all -", input.map((entry) => JSON.stringify(entry)).join("\n"));
-  assert.equal(imported.stderr, 'quorate: standard input, line 1: the field "id" is unknown, and is ignored\n');
+  const input = [...mixed.map((entry) => ({ ...entry, value: "old" })), ...mixed];
+  const imported = await run(
+    "kv import --keyspace all --overwrite -",
+    input.map((entry) => JSON.stringify(entry)).join("\n"),
+  );
+  assert.equal(imported.stderr, "");
   assert.equal((await run("kv export --keyspace all --all-tenants -")).stdout, file);
   assert.equal((await run("keyspace tenants all")).stdout, 'a\nb"\nc\n');
   const partial = await run("kv export --keyspace all --json partial.jsonl");
@@ -70,7 +73,7 @@ test("an import in batches lets the last line of a key win, keeps times to live,
   const input = [...lines, '{"key":"t","base64":"/w==","ttl":"1h"}', '{"key":"u","value":"\\ud800"}', lines[0]].join(
     "\n",
   );
-  const imported = await run("kv import --keyspace big -", input);
+  const imported = await run("kv import --keyspace big --overwrite -", input);
   assert.match(imported.stderr, /line 5002.*surrogate.*imported \(5001 keys\)/);
   const exported = (await run("kv export --keyspace big -")).stdout.trim().split("\n");
   const { ttlMs, base64 } = JSON.parse(exported.pop()!);

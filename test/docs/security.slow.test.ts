@@ -20,7 +20,7 @@ test("the commands of the page on security make a token that is refused what the
     `export QUORATE_CLUSTER=prod QUORATE_PEERS=1=127.0.0.1:${port} QUORATE_ENDPOINTS=127.0.0.1:${port}`,
     "export QUORATE_TLS=certs/client QUORATE_TOKENS=tokens.json",
     'quorate certs --cluster prod --peers "$QUORATE_PEERS"',
-    'quorate token add app --write "" > app.token',
+    "quorate token add app --all write > app.token",
     `"${process.execPath}" "${BIN}" serve --id 1 --data data --tls certs/node-1 &`,
     "quorate member wait 1 --timeout 60s",
     /```sh\n([^]*?)```/u.exec(page)![1]!,

@@ -83,6 +83,18 @@ test("etcd import", { skip: lacks("etcd", "--version") }, async (context) => {
     },
   );
 
+  await context.test("replaces a key of another client only with --overwrite", async () => {
+    for (const name of ["g/both", "g/new"]) await put(source, name, "of etcd");
+    await put(target, "g/both", "by a client");
+    const before = await contentOf(target, prefixOf("g"));
+    assert.match((await copy(url, "--prefix", "g/")).stderr, /"g\/both" from other clients.*--overwrite\. 0 keys/u);
+    assert.deepEqual(await contentOf(target, prefixOf("g")), before);
+    assert.equal((await copy(url, "--prefix", "g/", "--overwrite")).code, 0);
+    await put(source, "g/both", "later");
+    assert.equal((await copy(url, "--prefix", "g/")).code, 0);
+    assert.deepEqual(await contentOf(target, prefixOf("g")), await contentOf(source, prefixOf("g")));
+  });
+
   await context.test("writes nothing if one key does not fit, and names it", async () => {
     for (const name of ["first", "x".repeat(5_000)]) await put(source, `b/${name}`);
     assert.match((await copy(url, "--prefix", "b/")).stderr, /exceeds 1024 bytes.*"b\/xxx.* 0 keys were copied/u);
@@ -155,6 +167,15 @@ test("etcd import", { skip: lacks("etcd", "--version") }, async (context) => {
     await contend("f", "42");
     await target.call("LeaseGrant", { ID: "42", TTL: 600 });
     assert.match((await copy(url, "--prefix", "f/")).stderr, /Quorate has a lease 2a with a shorter TTL/u);
+  });
+
+  await context.test("--follow stops before it replaces a key of another client", async () => {
+    await put(target, "h/own", "by a client");
+    const before = await contentOf(target, prefixOf("h"));
+    const { end } = await follow("h");
+    await put(source, "h/own", "of etcd");
+    assert.match((await end()).stderr, /"h\/own" from other clients.*--overwrite/u);
+    assert.deepEqual(await contentOf(target, prefixOf("h")), before);
   });
 
   await context.test("fails if the keys differ at the end", async () => {

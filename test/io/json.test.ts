@@ -4,24 +4,16 @@ import { fields, listOf, nullish, readJson, text } from "@quorate/io/json";
 
 const schema = fields({ items: listOf(fields({ key: text, ttlMs: nullish(text) })) });
 
-test("an unknown field is ignored, with one warning for each file that names its first line", () => {
-  const warnings: string[] = [];
-  const json = `{"comment": "", "items": [{"key": "a"},\n{"key": "b", "id": 1},\n{"key": "c", "id": 2}]}`;
-  for (const file of ["one", "one", "two"]) {
-    const read = readJson({ file, text: json, warn: (message) => warnings.push(message) }, schema);
-    assert.deepEqual(read, { items: [{ key: "a" }, { key: "b" }, { key: "c" }] });
-  }
-  assert.deepEqual(warnings, [
-    'one, line 2: the field "id" is unknown, and is ignored',
-    'two, line 2: the field "id" is unknown, and is ignored',
-  ]);
+const read = (more: string) => readJson({ file: "f", text: `{"items": [{"key": "a",\n${more}}]}` }, schema).items;
+
+test("an unknown field is refused with its line and the known fields, and a comment is not", () => {
+  for (const more of ['"id": 1', '"id": null', '"note": ""', '"__proto__": {}'])
+    assert.throws(() => read(more), { code: "BAD_OPTION", message: /^f, line 2, .* unknown\. .* key, ttlMs$/ });
+  assert.deepEqual(read('"Comment": "by hand"'), [{ key: "a" }]);
 });
 
-test("a near miss is refused with the right name, unless it has no value or that name has one", () => {
-  const read = (more: string) =>
-    readJson({ file: "f", text: `{"items": [{"key": "a", ${more}}]}`, warn: () => undefined }, schema).items;
-  for (const more of ['"expires": 5', '"expires": 5, "ttlMs": null'])
+test("the refusal names the nearest field, even if that is given too", () => {
+  for (const more of ['"expires": 5', '"expires": 5, "ttlMs": 5'])
     assert.throws(() => read(more), { code: "BAD_OPTION", message: /"items\[0\]\.expires": .* Write "ttlMs"/ });
-  assert.deepEqual(read('"expires": null'), [{ key: "a" }]);
-  assert.deepEqual(read('"expires": 5, "ttl_ms": 5000'), [{ key: "a", ttlMs: "5000" }]);
+  assert.deepEqual(read('"ttl_ms": 5000'), [{ key: "a", ttlMs: "5000" }]);
 });

@@ -164,7 +164,7 @@ export { isDatePrototype, prepareNumber, SpecialValue } from "./value/special-va
 export { ignoreRejectionsIn } from "./value/stray-promises.ts";
 export { unifyNans } from "./value/unify-nans.ts";
 export { asWrite, idempotencyKeyIn, refuseIdempotencyKey } from "./idempotency-option.ts";
-export { isFirstWarning, warn, warnOfIgnored } from "./warn.ts";
+export { isFirstWarning, warn } from "./warn.ts";
 export { xxh32 } from "./xxh32.ts";
 export { PrefixIndex } from "./prefix-index.ts";
 export { FairQueue } from "./overload/fair-queue.ts";

@@ -24,8 +24,3 @@ export function isFirstWarning(topic: string): boolean {
   warnedTopics.add(topic);
   return true;
 }
-
-/** Warns of an option, or a field of a file, that has no effect. */
-export function warnOfIgnored(message: string): void {
-  warn(Object.assign(new Error(message), { name: "QuorateWarning", code: "QUORATE_UNKNOWN_FIELD" }));
-}

@@ -13,7 +13,8 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 });
 
 async function main(): Promise<void> {
-  let args: readonly string[] = process.argv[2] === "--version" ? ["version"] : process.argv.slice(2);
+  let args: readonly string[] =
+    process.argv[2] === "--version" ? ["version", ...process.argv.slice(3)] : process.argv.slice(2);
   if (args[0] === "--guard") return (await import("./coordinate/lock/guard/guard.ts")).runGuard();
   try {
     const program = await createProgram(args[0] ?? "");

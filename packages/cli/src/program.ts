@@ -1,5 +1,7 @@
 import { type Argument, Command, Help, type Option } from "commander";
+import { nearestName } from "@quorate/base";
 import { allCommands, pathOf } from "./shared/command-tree.ts";
+import { refuseMissingValues } from "./shared/missing-values.ts";
 import { explainEtcdFlag } from "./start/serve/etcd-flags.ts";
 
 /**
@@ -254,9 +256,11 @@ export async function createProgram(loaded: string): Promise<Command> {
   for (const command of allCommands(program)) {
     command
       .exitOverride()
+      .showSuggestionAfterError(false)
       .configureHelp(HELP)
       .configureOutput({ outputError: (text, write) => write(usageLine(text, command)) })
       .helpOption("-h, --help", "show this help");
+    refuseMissingValues(command);
     // A command group without a subcommand, such as `quorate kv`, is a usage error.
     if (command.commands.length > 0) requireSubcommand(command);
   }
@@ -266,7 +270,14 @@ export async function createProgram(loaded: string): Promise<Command> {
 function requireSubcommand(command: Command): void {
   command.allowExcessArguments(true).action(() => {
     const [unknown] = command.args;
-    command.error(unknown === undefined ? "error: no command given" : `error: unknown command "${unknown}"`);
+    if (unknown === undefined) return command.error("error: no command given");
+    const meant = nearestName(
+      unknown,
+      command.commands.map((child) => child.name()),
+    );
+    return command.error(
+      `error: unknown command "${unknown}"${meant === undefined ? "" : ` (did you mean ${meant}?)`}`,
+    );
   });
 }
 
@@ -278,5 +289,13 @@ function usageLine(text: string, command: Command): string {
   const ofEtcd = command.name() === "serve" ? explainEtcdFlag(why) : null;
   if (ofEtcd !== null) return `quorate: ${ofEtcd}\n`;
   const subcommands = command.commands.map((child) => child.name()).join(" | ");
-  return `quorate: ${why}; usage: ${pathOf(command)} ${subcommands === "" ? command.usage() : subcommands} (--help)\n`;
+  return `quorate: ${why}${hintOnFlag(why, command)}; usage: ${pathOf(command)} ${subcommands === "" ? command.usage() : subcommands} (--help)\n`;
+}
+
+/** Names the flag that is nearest to the unknown one in a message of commander. */
+function hintOnFlag(message: string, command: Command): string {
+  const unknown = /^unknown option '--?([^=']+)/.exec(message)?.[1];
+  const known = command.options.flatMap(({ long }) => long?.slice(2) ?? []);
+  const meant = unknown === undefined ? undefined : nearestName(unknown, known);
+  return meant === undefined ? "" : ` (did you mean --${meant}?)`;
 }

@@ -44,7 +44,7 @@ test("an operator sees a failed effect in the status, lists it, retries it and d
     [[], /name either one effect, or select/],
     [[effect, "--to", "notes"], /name either one effect, or select/],
     [["--to-key", "b"], /--to-key needs --to/],
-    [["--to", "notes", "--to-key", ""], /must not be empty/],
+    [["--to", "notes", "--to-key", ""], /--to-key is empty/],
     [["--to", "notes", "--to", "other"], /only once/],
     [["--to-queue", "b"], /no such pending effect/],
   ] as const)

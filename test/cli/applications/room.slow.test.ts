@@ -76,7 +76,7 @@ test("an export keeps every value, and an import neither overwrites rooms nor ac
   writeFileSync(join(folder, "bad.jsonl"), '{"key":"new","state":1}\n{"key":"big","state":9007199254740993}\n');
   const refused = await room("import", "values", "bad.jsonl");
   assert.deepEqual([refused.code, /line 2.*rounded/u.test(refused.stderr)], [2, true]);
-  for (const field of ['"cbor":"gg=="', '"state":1e999']) {
+  for (const field of ['"cbor":"gg=="', '"state":1e999', '"state":1,"id":7']) {
     writeFileSync(join(folder, "bad.jsonl"), `{"key":"new","state":1}\n{"key":"bad",${field}}\n`);
     assert.match((await room("import", "values", "bad.jsonl")).stderr, /line 2.*Nothing was imported/u);
   }
@@ -88,10 +88,10 @@ test("an import reads files like other commands, and leaves the fields of a stat
   const state = { Key: 1, key: 2, comment: "kept" };
   writeFileSync(
     join(folder, "edited.jsonl"),
-    `// a note\n{"Key": "edited", "id": 7, "state": ${JSON.stringify(state)}}\n`,
+    `// a note\n{"Key": "edited", "comment": 7, "state": ${JSON.stringify(state)}}\n`,
   );
   const imported = await room("import", "values", "edited.jsonl");
-  assert.deepEqual([imported.code, /line 2.*"id" is unknown/u.test(imported.stderr)], [0, true]);
+  assert.deepEqual([imported.code, imported.stderr], [0, ""]);
   assert.equal((await room("get", "values", "edited")).stdout, `${JSON.stringify(state)}\n`);
   writeFileSync(join(folder, "edited.jsonl"), '{"key":"misspelt","state":1,"verison":2}\n');
   assert.match((await room("import", "values", "edited.jsonl")).stderr, /Write "version".*Nothing was imported/u);

@@ -124,3 +124,35 @@ test("a token that is removed while the node starts is refused soon after", asyn
   await until(() => !isKnown());
   security.close();
 });
+
+test("a refused tokens file grants nothing, but revokes the tokens whose entries have changed", async (t) => {
+  const file = join(cluster.folder, "edited.json");
+  const entryOf = (name: string, more = {}) => ({ name, sha256: hashOf(name), write: ["a/"], ...more });
+  const names = ["same", "removed", "disabled", "narrowed", "added"];
+  const first = JSON.stringify({ tokens: names.slice(0, -1).map((name) => entryOf(name)) });
+  writeFileSync(file, first);
+  const reports: string[] = [];
+  const security = new NodeSecurity({ cluster: CLUSTER, id: 1, tokens: file }, await tokenSource(file), (error) =>
+    reports.push(error.message),
+  );
+  t.after(() => security.close());
+  const known = (): string[] => names.filter((name) => typeof security.access!.admit(name, null) !== "string");
+  writeFileSync(file, first.slice(0, 100));
+  security.reloadOnChange(null as never);
+  await until(() => reports.length > 0);
+  assert.deepEqual(known(), names.slice(0, -1), "a file that is still being copied revokes nothing");
+
+  const tokens = [
+    entryOf("same"),
+    entryOf("disabled", { disabled: true }),
+    entryOf("narrowed", { write: ["a/b"] }),
+    entryOf("added"),
+  ];
+  writeFileSync(file, JSON.stringify({ tokens }));
+  await until(() => reports.some((text) => /"disabled" is unknown.*: "removed", "disabled", "narrowed"$/.test(text)));
+  assert.deepEqual(known(), ["same"]);
+
+  writeFileSync(file, JSON.stringify({ tokens: tokens.toSpliced(1, 1) }));
+  await until(() => known().length > 1);
+  assert.deepEqual(known(), ["same", "narrowed", "added"]);
+});

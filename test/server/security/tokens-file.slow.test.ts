@@ -28,6 +28,7 @@ test("a wrong entry is named with its line and field, and a pasted token is not 
     [`"name": "b", "sha256": "quorate_secret"`, /"tokens\[1\]\.sha256": must be the 64 hexadecimal digits[^_]*$/],
     [`"name": "b", "sha256": "${hash}", "machine": ["rooms"]`, /the field "machine" is unknown/],
     [`"name": "b", "sha256": "${hash}", "read": ""`, /"tokens\[1\]\.read": must be a list/],
+    [`"name": "b", "sha256": "${hash}", "disabled": true`, /the field "disabled" is unknown/],
     [`"name": "b" /* note */`, /cannot have comments/],
   ];
   for (const [fields, message] of cases) {
@@ -37,13 +38,18 @@ test("a wrong entry is named with its line and field, and a pasted token is not 
   }
 });
 
-test("a further field gives no right, and stays when a command rewrites the file", async () => {
-  writeFileSync(file, JSON.stringify({ team: "web", tokens: [{ name: "a", sha256: hash, ticket: 7, note: "n" }] }));
+test("a comment stays when a command rewrites the file", async () => {
+  writeFileSync(file, JSON.stringify({ comment: "web", tokens: [{ name: "a", sha256: hash, comment: "n" }] }));
   const [token] = readTokens(file);
-  assert.equal("ticket" in token, false);
   await changeTokens(file, (tokens) => tokens);
-  const rewritten = JSON.parse(readFileSync(file, "utf8"));
-  assert.deepEqual(rewritten, { team: "web", tokens: [{ ...token, ticket: 7, note: "n" }] });
+  assert.deepEqual(JSON.parse(readFileSync(file, "utf8")), { comment: "web", tokens: [{ ...token, comment: "n" }] });
+});
+
+test("--all gives a right for all names", async () => {
+  rmSync(file, { force: true });
+  await quorate(["token", "add", "a", "--all", "lock", "--all", "read-keyspace", "--write", "a/", "--tokens", file]);
+  const [{ read, write, lock, readKeyspace }] = readTokens(file);
+  assert.deepEqual({ read, write, lock, readKeyspace }, { read: [], write: ["a/"], lock: [""], readKeyspace: [""] });
 });
 
 test("commands at the same time lose no token, and a short write loses none", async () => {

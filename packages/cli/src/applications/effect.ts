@@ -144,7 +144,6 @@ function badOption(message: string): QuorateError {
 }
 
 function parseName(text: string, earlier: string | undefined): string {
-  if (text === "") throw new InvalidArgumentError("it must not be empty");
   if (earlier !== undefined) throw new InvalidArgumentError("give it only once");
   return text;
 }

@@ -15,9 +15,7 @@ import {
 } from "@quorate/io/json";
 import { checkRoomEdit, decodeSealed, type RoomEdit } from "@quorate/machine";
 import type { UntypedRooms } from "@quorate/sdk";
-import { checkNumerals, numeralsOfText } from "./exact-number.ts";
-import { printMessage } from "../shared/output.ts";
-import { parseRoomJson, toRoomJson } from "../shared/room-json.ts";
+import { parseExactJson, parseRoomJson, toRoomJson } from "../shared/room-json.ts";
 import { writeLines } from "../shared/write-lines.ts";
 
 /** Enough for the largest room that can be read, in base64. */
@@ -47,17 +45,10 @@ export async function exportRooms(rooms: UntypedRooms, prefix: string, file: str
 export async function readRooms(file: string, overwrites: boolean): Promise<readonly RoomEdit[]> {
   const edits = new Map<string, RoomEdit>();
   const name = inputName(file);
-  let currentLine = 0;
-  let hasWarned = false;
-  const lineSchema = lineSchemaOf((warning) => {
-    if (!hasWarned) printMessage(inputError(name, currentLine, warning).message);
-    hasWarned = true;
-  });
   try {
     for await (const { text: content, number: line } of readLines(file, LINE_BYTES_MAX)) {
       if (/^\s*(?:\/\/[^\r]*)?$/.test(content)) continue;
-      currentLine = line;
-      const source = { file: name, text: content, line, verbatimField: "state", warn: printMessage };
+      const source = { file: name, text: content, line, verbatimField: "state" };
       const edit = parseExportedLine(content) ?? readJson(source, lineSchema);
       if (edits.has(edit.replaceRoom)) throw inputError(name, line, "an earlier line has the same key");
       edits.set(edit.replaceRoom, { ...edit, overwrites });
@@ -87,25 +78,17 @@ function checked<Input, Output>(schema: Schema<Input>, convert: (input: Input) =
   });
 }
 
-function lineSchemaOf(onRounded: (warning: string) => void): Schema<RoomEdit> {
-  const parseState = (json: string): unknown => {
-    const state = parseRoomJson(json);
-    const warning = checkNumerals(numeralsOfText(json));
-    if (warning !== null) onRounded(warning);
-    return state;
-  };
-  return checked(
-    fields({
-      key: text,
-      state: optional(checked(unknown(), (json) => parseState(json as string))),
-      cbor: optional(text),
-      version: nullish(wholeNumber(1)),
-      clockMs: nullish(checked(unknown(), (value) => (value instanceof Numeral ? Number(value.text) : value))),
-      sessions: nullish(listOf(wholeNumber(1))),
-    }),
-    toEdit,
-  );
-}
+const lineSchema: Schema<RoomEdit> = checked(
+  fields({
+    key: text,
+    state: optional(checked(unknown(), (json) => parseExactJson(json as string))),
+    cbor: optional(text),
+    version: nullish(wholeNumber(1)),
+    clockMs: nullish(checked(unknown(), (value) => (value instanceof Numeral ? Number(value.text) : value))),
+    sessions: nullish(listOf(wholeNumber(1))),
+  }),
+  toEdit,
+);
 
 /**
  * Returns the room of a valid line that is exactly as `room export` writes it; otherwise null. That needs far

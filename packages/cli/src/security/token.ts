@@ -9,6 +9,9 @@ import { appNameOf, chooseScope, withScope, withTraces } from "./app-scopes.ts";
 import { parsePath } from "../shared/options.ts";
 import { print, printJson, printTable } from "../shared/output.ts";
 
+const PREFIX_RIGHTS = ["read", "write", "read-keyspace", "write-keyspace", "lock"] as const;
+type PrefixRight = (typeof PREFIX_RIGHTS)[number];
+
 interface FileOptions {
   readonly tokens: string;
   readonly json: boolean;
@@ -26,6 +29,7 @@ interface AddOptions extends FileOptions {
   readonly writeRoom: readonly string[];
   readonly lock: readonly string[];
   readonly machine: readonly string[];
+  readonly all: readonly PrefixRight[];
   readonly metrics: boolean;
   readonly admin: boolean;
   readonly deploy: boolean;
@@ -40,8 +44,8 @@ interface ExtendOptions extends FileOptions {
 
 const ADD_HELP = `
 Prints the token only this time, because the file contains only its hash. You can use each option several
-times. An empty prefix, as in --read "", stands for all names. Copy the file to every node that was started with
---tokens. The nodes apply a changed file within a second.`;
+times. --read "" and --write "" stand for all keys, so check a variable before you pass it: --write "\${PREFIX:?}".
+Copy the file to every node that was started with --tokens. The nodes apply a changed file within a second.`;
 
 const EXTEND_HELP = `
 Prints the rights that it adds, and removes none. Copy the file to every node that was started with --tokens.`;
@@ -60,6 +64,7 @@ export function addToken(program: Command): void {
     .option("--read-room <machine/prefix>", "allow reading the rooms with this prefix", collectRooms, [])
     .option("--write-room <machine/prefix>", "allow reading and calling the rooms with this prefix", collectRooms, [])
     .option("--lock <prefix>", "allow taking the locks with this prefix", collect, [])
+    .option("--all <right>", `give a right for all names: ${PREFIX_RIGHTS.join(", ")}`, collectRights, [])
     .option("--machine <name>", "allow using this state machine of your own", collect, [])
     .option("--metrics", "allow reading the metrics of the nodes (/metrics)", false)
     .option("--app <file>", "allow using the rooms, tables and queues of this application, and schedules", parsePath)
@@ -77,7 +82,7 @@ export function addToken(program: Command): void {
     .option("--admin", "allow everything but a deploy", false)
     .option("--deploy", "allow quorate deploy, and so running any code on the nodes", false)
     .addHelpText("after", ADD_HELP)
-    .action((name: string, options: AddOptions) => add(name, options));
+    .action((name: string, options: AddOptions) => add(name, withAllNames(options)));
   withFile(group.command("extend <name>"))
     .description("let a token also use what a release adds to an application; its clients keep the token")
     .requiredOption("--app <file>", "the application", parsePath)
@@ -104,6 +109,25 @@ function withFile(command: Command): Command {
 
 function collect(value: string, earlierValues: readonly string[]): readonly string[] {
   return [...earlierValues, value];
+}
+
+function collectRights(value: string, earlierValues: readonly string[]): readonly string[] {
+  if (PREFIX_RIGHTS.some((right) => right === value)) return collect(value, earlierValues);
+  throw new InvalidArgumentError(`not one of ${PREFIX_RIGHTS.join(", ")}`);
+}
+
+/** In the tokens file, the empty prefix stands for all names. */
+function withAllNames(options: AddOptions): AddOptions {
+  const allIf = (right: PrefixRight, prefixes: readonly string[]): readonly string[] =>
+    options.all.includes(right) ? [""] : prefixes;
+  return {
+    ...options,
+    read: allIf("read", options.read),
+    write: allIf("write", options.write),
+    readKeyspace: allIf("read-keyspace", options.readKeyspace),
+    writeKeyspace: allIf("write-keyspace", options.writeKeyspace),
+    lock: allIf("lock", options.lock),
+  };
 }
 
 function collectRooms(value: string, earlierValues: readonly string[]): readonly string[] {
@@ -138,7 +162,6 @@ async function add(name: string, options: AddOptions): Promise<void> {
     withApp("writeRoom"),
     withApp("lock"),
   ];
-  if (name === "") throw tokensError("the name is empty");
   const grants: Grants = {
     read,
     write,
@@ -154,7 +177,7 @@ async function add(name: string, options: AddOptions): Promise<void> {
   };
   if (!metrics && !allowsRequests(grants)) {
     throw tokensError(
-      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-log, --write-log, --read-room, --write-room, --lock, --machine, --app, --metrics, --admin or --deploy`,
+      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-log, --write-log, --read-room, --write-room, --lock, --all, --machine, --app, --metrics, --admin or --deploy`,
     );
   }
   let token = "";

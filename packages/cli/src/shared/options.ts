@@ -62,7 +62,7 @@ export function withIdentity(command: Command): Command {
     .option(
       "--timeout <duration>",
       "give up after this time (default: 10s, or 1.5s if no node can be reached)",
-      durationWithWarning("--timeout", 1_000),
+      durationWithUnitBelow(1_000),
     )
     .addOption(
       new Option("--tls <folder>", "certificates for TLS (quorate certs)").argParser(parsePath).env("QUORATE_TLS"),
@@ -80,6 +80,13 @@ export function identityOf({
   tokenFile,
 }: Pick<CommonOptions, "tls" | "tokenFile">): Pick<ConnectOptions, "tls" | "token"> {
   const token = tokenFile === undefined ? (process.env[TOKEN_VARIABLE] ?? "").trim() : readToken(tokenFile);
+  // Without a token, the certificate would give the command all rights.
+  if (token === "" && (tokenFile !== undefined || (tls !== undefined && TOKEN_VARIABLE in process.env))) {
+    const [source, without] =
+      tokenFile === undefined ? [TOKEN_VARIABLE, "unset it"] : [tokenFile, "leave out --token-file"];
+    const message = `${source} is empty. Put a token into it, or ${without} to connect without a token`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
   return { ...(tls === undefined ? {} : { tls }), ...(token === "" ? {} : { token }) };
 }
 
@@ -109,17 +116,12 @@ export function parseDurationMs(text: string): number {
   return ms;
 }
 
-/**
- * Returns a parser for durations that warns about a plain number below `belowMs`, because other
- * tools count in seconds.
- */
-export function durationWithWarning(flag: string, belowMs: number): (text: string) => number {
+/** Returns a parser for durations that refuses a plain number below `belowMs`, because other tools count in seconds. */
+export function durationWithUnitBelow(belowMs: number): (text: string) => number {
   return (text) => {
     const ms = parseDurationMs(text);
-    if (!/[a-z]/i.test(text) && ms > 0 && ms < belowMs) {
-      printMessage(`${flag} ${text} means ${ms} ms. Write ${text.trim()}s for seconds, or ${ms}ms to confirm`);
-    }
-    return ms;
+    if (/[a-z]/i.test(text) || ms === 0 || ms >= belowMs) return ms;
+    throw new InvalidArgumentError(`it needs a unit: write ${text.trim()}s for seconds, or ${text.trim()}ms`);
   };
 }
 

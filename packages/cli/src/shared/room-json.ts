@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 
 import { decodeWithMaps, encodeWithMaps, QuorateError, reasonOf } from "@quorate/base";
+import { checkNumerals, numeralsOfText } from "./exact-number.ts";
 
 /** JSON can be many times as long as the encoded value, and a line must fit in one string. */
 const JSON_BYTES_MAX = 16 << 20;
@@ -26,9 +27,16 @@ export function toRoomJson(field: string, bytes: Uint8Array): Readonly<Record<st
   return { cbor: Buffer.from(bytes).toString("base64") };
 }
 
+/** Like `parseRoomJson`, for a text that a user has written. Also throws for a decimal that would be rounded. */
+export function parseExactJson(text: string): unknown {
+  const value = parseRoomJson(text);
+  checkNumerals(numeralsOfText(text));
+  return value;
+}
+
 export function parseArgument(what: string, text: string): unknown {
   try {
-    return parseRoomJson(text);
+    return parseExactJson(text);
   } catch (cause) {
     const message = `the ${what} must be JSON, such as '{"join":"Ann"}' or '"hello"': ${reasonOf(cause)}`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);

@@ -1,5 +1,5 @@
 // An entry of its own, so that only the commands that read JSON load its libraries.
-export { nullish, optional, unknown } from "valibot";
+export { nullish, optional, safeParse, unknown } from "valibot";
 export { type JsonSource, readJson } from "./read-json.ts";
 export {
   converted,

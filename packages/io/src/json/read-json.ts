@@ -1,10 +1,10 @@
 import { type Node, type ParseError, parseTree, printParseErrorCode } from "jsonc-parser";
 import * as v from "valibot";
 
-import { isFirstWarning, type QuorateError, warnOfIgnored } from "@quorate/base";
+import type { QuorateError } from "@quorate/base";
 
 import { inputError } from "../text-input.ts";
-import { type Schema, shown, unknownFields } from "./schemas.ts";
+import type { Schema } from "./schemas.ts";
 import { normalName, Numeral } from "./values.ts";
 
 /** A JSON text, and where it comes from. */
@@ -15,8 +15,6 @@ export interface JsonSource {
   readonly line?: number;
   /** Refuses comments, in a file that a command rewrites without them. */
   readonly isRewritten?: boolean;
-  /** Gets one warning for each name of an unknown field in the file. The default is `process.emitWarning`. */
-  readonly warn?: (message: string) => void;
   /** A field of the outermost object that has a user's own data. The schema gets its JSON text. */
   readonly verbatimField?: string;
   /** Whether `userId` and `user_id` are two fields, as in a user's own data. */
@@ -40,33 +38,11 @@ const SYNTAX_FAULTS: Readonly<Record<string, string>> = {
 export function readJson<T>(source: JsonSource, schema: Schema<T>): T {
   const { root, value } = parse(source);
   const result = v.safeParse(schema, value, { abortEarly: true });
-  if (result.success) {
-    warnOfUnknownFields(source, root, value);
-    return result.output;
-  }
+  if (result.success) return result.output;
   const [{ path = [], message }] = result.issues;
   const keys = path.map(({ key }) => key as string | number);
   const field = keys.map((key) => (typeof key === "number" ? `[${key}]` : `.${key}`)).join("");
   throw errorAt(source, nearestNode(root, keys).offset, message, field === "" ? "" : `"${field.replace(/^\./, "")}"`);
-}
-
-function warnOfUnknownFields(source: JsonSource, node: Node, value: unknown): void {
-  if (typeof value !== "object" || value === null) return;
-  const { file, warn = warnOfIgnored } = source;
-  for (const name of unknownFields.get(value) ?? []) {
-    if (!isFirstWarning(`${file}\0${name}`)) continue;
-    warn(
-      errorAt(source, nearestNode(node, [name]).offset, `the field ${shown(name)} is unknown, and is ignored`).message,
-    );
-  }
-  for (const [index, child] of (node.children ?? []).entries()) {
-    const [name, inner = child] = node.type === "object" ? child.children! : [];
-    warnOfUnknownFields(
-      source,
-      inner,
-      (value as Record<string, unknown>)[(name?.value as string | undefined) ?? index],
-    );
-  }
 }
 
 function parse(source: JsonSource): { readonly root: Node; readonly value: unknown } {
@@ -98,7 +74,7 @@ function valueOf(node: Node, source: JsonSource): unknown {
   for (const property of children) {
     const [{ value: name }, value] = property.children as [{ readonly value: string }, Node];
     // `JSON.parse` would keep the last of the two, and ignore the other.
-    if (source.hasExactNames === true ? name in object : names.has(normalName(name)) && name !== "//") {
+    if (source.hasExactNames === true ? name in object : names.has(normalName(name))) {
       throw errorAt(source, property.offset, "this field is there twice", JSON.stringify(name));
     }
     names.add(normalName(name));

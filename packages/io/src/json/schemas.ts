@@ -12,8 +12,8 @@ export type Nullish<T> = v.NullishSchema<Schema<T>, undefined>;
 /** Refuses the value that is being converted. */
 export type Refuse = (why: string) => never;
 
-/** Fields that people add for other people, because JSON has no comments. */
-const NOTE = /^(?:[$_]?comments?|description|notes?|\$schema|\/\/.*|#.*)$/i;
+/** A field that people add for other people, because JSON has no comments. */
+const COMMENT = "comment";
 const MISSING = "this field is missing";
 const SHOWN_CHARACTERS_MAX = 40;
 
@@ -88,45 +88,43 @@ export function listOf<T>(element: Schema<T>): Schema<T[]> {
   return v.array(element, ({ input }) => `must be a list in [ ], not ${shown(input)}`);
 }
 
-/** The unknown fields that {@link fields} has let pass, by the object of the input. `readJson` warns of them. */
-export const unknownFields: WeakMap<object, readonly string[]> = new WeakMap();
-
 /**
- * An object with these fields. Their names may be in any letter case, and with `_` or `-`. As in the options of a
- * call, a near miss of a name is refused, and any other field gets a warning, unless it is a note such as `"comment"`.
+ * An object with these fields, and perhaps a `"comment"`. Their names may be in any letter case, and with `_` or `-`.
+ * Any other field is refused.
  *
- * @param keepsUnknown - whether the result has the other fields too, so that a command can rewrite the file.
+ * @param keepsComment - whether the result has the comment too, so that a command can rewrite the file.
  */
 export function fields<Entries extends v.ObjectEntries>(
   entries: Entries,
-  { keepsUnknown = false }: { readonly keepsUnknown?: boolean } = {},
+  { keepsComment = false }: { readonly keepsComment?: boolean } = {},
 ): Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>> {
-  const names = new Map(Object.keys(entries).map((name) => [normalName(name), name]));
-  const schema: unknown = keepsUnknown ? v.looseObject(entries, MISSING) : v.object(entries, MISSING);
+  const known = Object.keys(entries);
+  const names = new Map([...known, COMMENT].map((name) => [normalName(name), name]));
+  const schema: unknown = keepsComment ? v.looseObject(entries, MISSING) : v.object(entries, MISSING);
   const renamed = converted(v.unknown(), (value, refuse) => {
     const isObject = typeof value === "object" && value !== null && Object.getPrototypeOf(value) === null;
     if (!isObject) return refuse(`must be a JSON object, not ${shown(value)}`);
     const object = Object.create(null) as Record<string, unknown>;
     for (const [written, each] of Object.entries(value)) object[names.get(normalName(written)) ?? written] = each;
-    const unknown = Object.keys(object).filter((name) => !Object.hasOwn(entries, name) && !NOTE.test(name));
-    if (unknown.length > 0) unknownFields.set(value, unknown);
-    return { object, unknown };
+    return object;
   });
   return v.pipe(
     renamed,
     // Named before a missing field, which is often the same field, misspelt.
     v.rawCheck(({ dataset, addIssue }) => {
       if (!dataset.typed) return;
-      const { object: input, unknown } = dataset.value;
-      for (const key of unknown) {
-        const isGiven = (name: string): boolean => (input[name] ?? null) !== null;
-        const meant = isGiven(key) ? nearestName(key, Object.keys(entries)) : undefined;
-        if (meant === undefined) continue;
-        const message = `the field ${shown(key)} is unknown. Write "${meant}" in its place`;
-        return addIssue({ message, path: [{ type: "object", origin: "key", input, key, value: input[key] }] });
-      }
+      const input = dataset.value;
+      const key = Object.keys(input).find((name) => name !== COMMENT && !Object.hasOwn(entries, name));
+      if (key === undefined) return;
+      const meant = nearestName(key, known);
+      const advice =
+        meant === undefined
+          ? `Remove it. The fields are: ${known.join(", ")}`
+          : `Write "${meant}" in its place, or remove it`;
+      const message = `the field ${shown(key)} is unknown. ${advice}`;
+      addIssue({ message, path: [{ type: "object", origin: "key", input, key, value: input[key] }] });
     }),
-    v.transform(({ object }): unknown => object),
+    v.transform((object): unknown => object),
     schema as Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>>,
   );
 }

@@ -60,6 +60,15 @@ export class ClientAccess implements Access {
     this.#tokensByName = new Map(Array.from(this.#tokens.values(), (token) => [token.name, token]));
   }
 
+  /** Removes the tokens that `tokens` lacks, or has with other rights. Adds none. Returns the names of the removed ones. */
+  keepOnly(tokens: readonly StoredToken[]): readonly string[] {
+    const present = [...this.#tokens.values()];
+    const listed = new Map(tokens.map((token) => [token.sha256, token]));
+    const stays = (token: StoredToken): boolean => listed.has(token.sha256) && isSame(listed.get(token.sha256)!, token);
+    this.replaceTokens(present.filter(stays));
+    return present.filter((token) => !stays(token)).map(({ name }) => name);
+  }
+
   admit(credential: string, owner: CertificateOwner | null): Rights | string {
     if (credential === "") return this.#isOperator(owner) ? OPERATOR_RIGHTS : "a token or a certificate is needed here";
     const hash = hashOf(credential);

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 
-import { QuorateError } from "@quorate/base";
+import { QuorateError, reasonOf } from "@quorate/base";
 import { shellWord } from "@quorate/io";
 import { readCertificateOwner, type Listener, type NodeTls } from "@quorate/net/node";
 import { isLoopback } from "@quorate/sdk";
@@ -47,14 +47,18 @@ export function checkAddresses(
   );
 }
 
-/** Returns the present content of the tokens file. */
-export type TokenSource = () => readonly StoredToken[];
+/** Reads the present content of the tokens file. */
+export interface TokenSource {
+  read(): readonly StoredToken[];
+  /** For a file that `read` refuses: the entries that are valid on their own, or null if no entries can be found. */
+  readValidEntries(): readonly StoredToken[] | null;
+}
 
 /** Loads the reader only for a node with tokens, so that its libraries slow no other start. */
 export async function tokenSource(file: string | undefined): Promise<TokenSource> {
-  if (file === undefined) return () => [];
-  const { readTokens } = await import("./tokens-file.ts");
-  return () => readTokens(file);
+  if (file === undefined) return { read: () => [], readValidEntries: () => [] };
+  const { readTokens, readValidEntries } = await import("./tokens-file.ts");
+  return { read: () => readTokens(file), readValidEntries: () => readValidEntries(file) };
 }
 
 /** The certificates and tokens of one node, kept up to date with their files. */
@@ -66,28 +70,28 @@ export class NodeSecurity {
   /** The present ones; undefined if the node does not use TLS. */
   etcdCertificates: EtcdCertificates | undefined;
   readonly #options: SecurityOptions;
-  readonly #readTokens: TokenSource;
+  readonly #tokenSource: TokenSource;
   readonly #report: (error: QuorateError) => void;
   #certificates: NodeCertificates | undefined;
   readonly #stopWatching: (() => void)[] = [];
 
   /**
    * @param report - called with an error if the files have changed and cannot be used. The node
-   *   then keeps the previous certificates and tokens.
+   *   then keeps the previous certificates, and the tokens whose entries are unchanged.
    * @throws QuorateError `BAD_OPTION` if the files cannot be used.
    */
   constructor(
     options: SecurityOptions,
-    readTokens: TokenSource,
+    source: TokenSource,
     report: (error: QuorateError) => void,
     countNodes?: () => number,
   ) {
     this.#options = options;
-    this.#readTokens = readTokens;
+    this.#tokenSource = source;
     this.#report = report;
     const { tls, tokens, cluster } = options;
     if (tls !== undefined || tokens !== undefined) {
-      this.access = new ClientAccess(cluster, readTokens(), undefined, countNodes);
+      this.access = new ClientAccess(cluster, source.read(), undefined, countNodes);
     }
     if (tls === undefined) return;
     this.#certificates = readNodeTls(tls, cluster, options.id);
@@ -120,9 +124,7 @@ export class NodeSecurity {
    */
   reloadOnChange(listener: Pick<Listener, "renew">, etcdPort?: Pick<Listener, "renew">): void {
     const { tls, tokens, cluster, id, etcdCa, etcdCert, etcdKey } = this.#options;
-    if (tokens !== undefined) {
-      this.#watch(tokens, [tokens], () => this.access?.replaceTokens(this.#readTokens()));
-    }
+    if (tokens !== undefined) this.#watch(tokens, [tokens], () => this.#reloadTokens());
     if (tls === undefined) return;
     const renewEtcd = (): void => {
       const certificates = new EtcdCertificates(this.#certificates!, this.#options);
@@ -144,6 +146,21 @@ export class NodeSecurity {
     for (const stop of this.#stopWatching) stop();
   }
 
+  /** A refused file grants nothing. But it still revokes, or a typo in one entry would keep a removed token valid. */
+  #reloadTokens(): void {
+    const access = this.access!;
+    try {
+      access.replaceTokens(this.#tokenSource.read());
+    } catch (error) {
+      const valid = this.#tokenSource.readValidEntries();
+      const revoked = valid === null ? [] : access.keepOnly(valid);
+      if (revoked.length === 0) throw error;
+      const names = revoked.map((name) => JSON.stringify(name)).join(", ");
+      const message = `${reasonOf(error)}. But the tokens whose entries have changed are refused until the file is corrected: ${names}`;
+      throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, error);
+    }
+  }
+
   #watch(what: string, paths: readonly string[], use: () => void): void {
     const tryToUse = (): void => {
       try {
@@ -159,7 +176,6 @@ export class NodeSecurity {
 }
 
 function unusableFilesError(what: string, error: unknown): QuorateError {
-  const why = error instanceof Error ? error.message : String(error);
-  const message = `the changes in ${what} cannot be used, so the previous content stays in use: ${why}`;
+  const message = `the changes in ${what} cannot be used, so the previous content stays in use: ${reasonOf(error)}`;
   return new QuorateError("BAD_OPTION", "not-applied", message, {}, null, error);
 }

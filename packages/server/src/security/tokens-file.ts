@@ -2,7 +2,19 @@ import { existsSync } from "node:fs";
 
 import { QuorateError } from "@quorate/base";
 import { readTextFile, replaceFile, shellWord } from "@quorate/io";
-import { converted, fields, flag, listOf, nullish, optional, readJson, text, unknown } from "@quorate/io/json";
+import {
+  converted,
+  fields,
+  flag,
+  listOf,
+  normalName,
+  nullish,
+  optional,
+  readJson,
+  safeParse,
+  text,
+  unknown,
+} from "@quorate/io/json";
 
 import { parseRoomGrant } from "./room-permissions.ts";
 import type { StoredToken } from "./tokens.ts";
@@ -57,13 +69,31 @@ export function readTokens(file: string): readonly StoredToken[] {
   return readFile(file, false).tokens;
 }
 
-function readFile(file: string, keepsUnknown: boolean): Tokens {
+/**
+ * Returns the entries of a refused tokens file that are valid on their own. Null if no list of entries can be found,
+ * as in a file that is still being copied.
+ */
+export function readValidEntries(file: string): readonly StoredToken[] | null {
+  let content: unknown;
+  try {
+    content = readJson({ file, text: readTextFile(file) }, unknown());
+  } catch (error) {
+    if (error instanceof QuorateError) return null;
+    throw error;
+  }
+  const entries: unknown = Object.entries(content ?? {}).find(([name]) => normalName(name) === "tokens")?.[1];
+  if (!Array.isArray(entries)) return null;
+  const schema = fields(TOKEN_FIELDS);
+  return entries.map((entry) => safeParse(schema, entry)).flatMap((result) => (result.success ? [result.output] : []));
+}
+
+function readFile(file: string, keepsComment: boolean): Tokens {
   if (!existsSync(file)) {
     const message = `the tokens file ${file} cannot be found. Make it with: quorate token add NAME --tokens ${shellWord(file)}`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
   }
   const [knownNames, namesByHash] = [new Set<string>(), new Map<string, string>()];
-  const distinctToken = converted(fields(TOKEN_FIELDS, { keepsUnknown }), (each, refuse) => {
+  const distinctToken = converted(fields(TOKEN_FIELDS, { keepsComment }), (each, refuse) => {
     if (knownNames.has(each.name)) refuse(`two tokens have the name "${each.name}"`);
     const twin = namesByHash.get(each.sha256);
     if (twin !== undefined) refuse(`"${twin}" and "${each.name}" are the same token: merge them`);
@@ -72,11 +102,11 @@ function readFile(file: string, keepsUnknown: boolean): Tokens {
     return each;
   });
   const removed = nullish(listOf(fields(TRACE_FIELDS)), []);
-  const schema = fields({ tokens: listOf(distinctToken), removed, version: nullish(unknown()) }, { keepsUnknown });
+  const schema = fields({ tokens: listOf(distinctToken), removed }, { keepsComment });
   return readJson({ file, text: readTextFile(file), isRewritten: true }, schema);
 }
 
-/** Replaces a tokens file by what `change` makes of its tokens. A missing file has none. Unknown fields stay. */
+/** Replaces a tokens file by what `change` makes of its tokens. A missing file has none. Comments stay. */
 export function changeTokens(file: string, change: (content: Tokens) => Tokens): Promise<void> {
   const changedText = (): string => {
     const content = existsSync(file) ? readFile(file, true) : { tokens: [], removed: [] };

@@ -12,6 +12,7 @@ import { addTypes, showCell, showHeader } from "../../../../packages/cli/src/app
 import { readJsonLines, surveyCsv } from "../../../../packages/cli/src/applications/table/read-records.ts";
 import { parseRecord, showRecord } from "../../../../packages/cli/src/applications/table/record-json.ts";
 import { timeZoneOf } from "../../../../packages/cli/src/applications/table/timestamps.ts";
+import { parseArgument } from "../../../../packages/cli/src/shared/room-json.ts";
 import { assertCoverage } from "../../../seeded-random.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-table-files-"));
@@ -26,12 +27,11 @@ function read(content, { encoding = "utf-8", isJson, ...hints } = {}) {
     stored: new Map(),
     onProgress() {},
     onGuessed() {},
-    onWarning() {},
     ...hints,
   };
   return withInputFile(file, encoding, async (input) => {
     const records = [];
-    for await (const { record } of isJson ? readJsonLines(input, all.onWarning) : (await surveyCsv(input, all))())
+    for await (const { record } of isJson ? readJsonLines(input) : (await surveyCsv(input, all))())
       records.push(record);
     return records;
   });
@@ -88,12 +88,12 @@ const RECORDS = [
   { id: 1, name: "Café, €", zip: "01067", price: 1234.5, due: new Date("2030-01-20") },
   { id: 2, name: "a\nb", zip: "80331" },
 ];
-const GERMAN = 'id;name;zip;price;due\n1;Café, €;01067;1.234,50;2030-01-20\n2;"a\nb";80331;;\n';
+const GERMAN = 'id;name;zip;price;due\n1;Café, €;01067;1.234,5;2030-01-20\n2;"a\nb";80331;;\n';
 const WINDOWS = Buffer.from(CLEAN.replace("€", "\x80"), "latin1");
 
 for (const { what, content, hints } of [
   { what: "nothing unusual", content: CLEAN },
-  { what: "a byte order mark and CRLF", content: `\uFEFF${CLEAN.replaceAll("\n", "\r\n")}` },
+  { what: "a byte order mark and CRLF", content: `\uFEFF${CLEAN.replaceAll(/\n(?!b)/gu, "\r\n")}` },
   { what: "semicolons and decimal commas", content: GERMAN },
   { what: "a line sep=", content: `sep=;\n${GERMAN}` },
   { what: "a separator of two bytes", content: `sep=§\n${GERMAN.replaceAll(";", "§")}` },
@@ -107,7 +107,10 @@ for (const { what, content, hints } of [
     content: GERMAN.replace("2030-01-20", day),
   })),
   { what: "blank rows", content: `\n${GERMAN};;;;\n \n` },
-  { what: "spaces and an empty column", content: GERMAN.replaceAll(";", " ; ").replace("due", "due;") },
+  {
+    what: "spaces around names and numbers, and an empty column",
+    content: GERMAN.replace(";price;due", " ; price ; due;").replace("1.234,5", " 1.234,5 "),
+  },
 ]) {
   test(`CSV with ${what} gives the clean records`, async () => {
     assert.deepEqual(await read(content, hints), RECORDS);
@@ -125,32 +128,48 @@ for (const { what, content, hints, message } of [
   { what: "an open quote", content: 'id,a\n1,"x\n2,y\n', message: /line 2: a quoted cell .* never ends/ },
   { what: "a stray quote", content: 'id,a\n1,x\n2,"y"z\n', message: /line 3: a quote is out of place/ },
   { what: "a doubtful decimal mark", content: "id;a\n1;1,234", message: /line 2, column "a": .* 1234 or 1.234/ },
-  { what: "positions beside thousands", content: "id;p;a\n1;1.1;1.500", message: /line 2, column "a": .*--decimal/ },
-  { what: "lists beside thousands", content: 'id,p,a\n1,"38,40","1,200"', message: /column "a": .*--decimal/ },
+  { what: "positions beside thousands", content: "id;p;a\n1;1.1;1.501", message: /line 2, column "a": .*--decimal/ },
+  { what: "lists of sizes", content: 'id,p\n1,"38,41"', message: /column "p": .*p:text/ },
   { what: "a code for a stored number", content: "id,a\n1,01067", hints: STORED_NUMBERS, message: /line 2, .*a:text/ },
   { what: "a padded key", content: "id\n007", hints: STORED_NUMBERS, message: /line 2, .*the number 7/ },
   { what: "a key with a trailing zero", content: "id\n1.10", message: /line 2, .*id:text/ },
-  { what: "versions", content: "id,appVersion\n1,1.1\n2,1.10", message: /line 3, .*same number as "1.1" in line 2/ },
+  { what: "versions", content: "id,appVersion\n1,1.1\n2,1.10", message: /line 3, .*become the number 1.1\./ },
   {
     what: "positions that count past nine",
     content: ["id,a", ...Array.from({ length: 10 }, (_, id) => `${id},1.${id + 1}`)].join("\n"),
-    message: /line 11, .*same number as "1.1" in line 2/,
+    message: /line 11, .*a:text/,
   },
-  { what: "two keys of one value", content: "id\n2.5\n2.50", message: /line 3, .*same number as "2.5" in line 2/ },
+  { what: "two keys of one value", content: "id\n2.5\n2.50", message: /line 3, .*id:text/ },
   { what: "keys that count past nine", content: "id\n1.9\n1.10", hints: STORED_NUMBERS, message: /line 3, .*id:text/ },
   { what: "a key that would be rounded", content: "id\n1.00000000000000000001", message: /line 2, .*rounded to 1\./ },
   { what: "a time of day", content: "id,a\n1,08.30", message: /line 2, .*may be a code/ },
   { what: "cents that would be lost", content: "id,a:number\n1,1234567890123456.78", message: /line 2, .*rounded/ },
-  { what: "columns of two marks", content: "id\tp\tq\ta\n1\t2.5\t2,5\t1.250", message: /column "a": .*--decimal/ },
-  { what: "two spellings of the key", content: "ID,Id\n1,2", message: /line 1: .*may both be the field "id"/ },
+  { what: "columns of two marks", content: "id\tp\tq\n1\t2.5\t2,5", message: /column "p": .*p:number/ },
+  { what: "another spelling of the key", content: "ID\n1", message: /line 1: .*Rename it to "id"$/ },
+  ...["1.10", "2.50", "7.0", "1.", "+49", "1e5", "00012.5"].flatMap((cell) => [
+    { what: `the cell ${cell}`, content: `id,a\n1,${cell}`, message: /line 2, .*a:text.*a:number/ },
+    {
+      what: `the cell ${cell} for a stored number`,
+      content: `id,a\n1,${cell}`,
+      hints: STORED_NUMBERS,
+      message: /a:text/,
+    },
+  ]),
+  { what: "a mark that only other columns show", content: "id;p;a\n1;2,5;1.200", message: /column "a": .*--decimal/ },
   {
-    what: "two types for the key",
-    content: "ID\n1",
-    hints: { given: types({ ID: "text", id: "number" }) },
-    message: /line 1: .*different types/,
+    what: "surplus digits in a column of numbers",
+    content: "id,a\n1,3.3333333333333333",
+    hints: { given: types({ a: "number" }) },
+    message: /rounded/,
   },
+  { what: "surplus digits in JSON", content: "id,a:json\n1,[19.989999999999998436]", message: /rounded/ },
+  { what: "spaces around a text", content: "id,a\n1, x", message: /line 2, .*--keep-whitespace/ },
   { what: "an article number", content: "id,a\n1,12E3", message: /line 2, .*may be a code/ },
-  { what: "microseconds", content: "id,a\n1,2024-03-01 10:00:00.123456+00", message: /line 2, .*--column a:date/ },
+  {
+    what: "microseconds",
+    content: "id,a:date\n1,2024-03-01 10:00:00.123456+00",
+    message: /line 2, .*only milliseconds/,
+  },
   { what: "a time without a zone", content: "id,a\n1,2024-03-01 10:00:00", message: /line 2, .*--time-zone/ },
   { what: "a skipped time", content: "id,a\n1,2024-03-31 02:30", hints: BERLIN, message: /line 2, .*skip this/ },
   { what: "a repeated time", content: "id,a\n1,2024-10-27 02:30", hints: BERLIN, message: /line 2, .*repeat this/ },
@@ -186,10 +205,10 @@ for (const { what, content, hints, message } of [
   { what: "a word among numbers", content: "id,a\n1,1\n2,N/A\n3,3", message: /line 3, .* is no number/ },
   { what: "a number that would be rounded", content: "id:number\n9007199254740993", message: /line 2, .*rounded/ },
   {
-    what: "a name that two fields may have",
+    what: "another spelling of a stored field",
     content: "id,Due Date\n1,x",
-    hints: { stored: types({ dueDate: "date", due_date: "date" }) },
-    message: /line 1: .* may be the field "dueDate" or "due_date"/,
+    hints: { stored: types({ dueDate: "date" }) },
+    message: /line 1: .*Rename it to "dueDate", or to "Due Date:text"/,
   },
 ]) {
   test(`CSV with ${what} is refused with line and cause`, async () => {
@@ -197,66 +216,46 @@ for (const { what, content, hints, message } of [
   });
 }
 
-for (const { what, content, hints, values, warning = /^$/ } of [
-  { what: "a mark that its column shows", content: "id;a\n1;1,200\n2;3,5", values: [1.2, 3.5] },
-  { what: "a spreadsheet's thousands", content: "id;p;a\n1;2,5;1.200", values: [1200], warning: /--decimal comma/ },
-  { what: "a mark for each column", content: "id;p;a\n1;1.1;2,5", values: [2.5], warning: /"p": .*decimal point/ },
-  { what: "a fixed scale", content: "id,a\n1,1.500\n2,2.250", values: [1.5, 2.25] },
-  { what: "possible versions", content: "id,a\n1,1.9\n2,1.10", values: [1.9, 1.1], warning: /line 3, .*version/ },
-  { what: "optional last zeros", content: "id,a\n1,2.5\n2,2.50", values: [2.5, 2.5], warning: /line 3, .*last zero/ },
-  { what: "keys that are floats", content: "a\n1.0\n2.0", hints: { key: "a" }, values: [1, 2] },
-  { what: "keys as R writes them", content: "a\n99999\n1e+05", hints: { key: "a" }, values: [99_999, 100_000] },
+const AS_NUMBER = { given: types({ a: "number" }) };
+
+for (const { what, content, hints, values } of [
+  { what: "a mark that its column shows", content: "id;a\n1;1,234\n2;3,5", values: [1.234, 3.5] },
+  { what: "a given mark", content: "id;p;a\n1;2,5;1.200", hints: { mark: "," }, values: [1200] },
+  { what: "a mark for each column", content: "id;p:number;a\n1;1.1;2,5", values: [2.5] },
+  { what: "commas between commas", content: 'id,a\n1,"19,99"', hints: AS_NUMBER, values: [19.99] },
+  { what: "prices by choice", content: "id,a\n1,1.500\n2,2.50", hints: AS_NUMBER, values: [1.5, 2.5] },
   {
-    what: "keys with a fixed scale",
-    content: "a\n1.50\n2.25",
-    hints: { key: "a" },
-    values: [1.5, 2.25],
-    warning: /line 2, .*last zero/,
+    what: "versions by choice",
+    content: "id,a\n1,1.9\n2,1.10",
+    hints: { given: types({ a: "text" }) },
+    values: ["1.9", "1.10"],
   },
-  { what: "declared padded numbers", content: "id,a:number\n1,01\n2,007", values: [1, 7], warning: /leading zero/ },
-  { what: "months for stored numbers", content: "id,a\n1,01", hints: STORED_NUMBERS, values: [1], warning: /zero/ },
-  { what: "MySQL's ZEROFILL", content: "id,a\n1,00012.50", values: [12.5], warning: /leading zero/ },
+  { what: "keys as R writes them", content: "a\n99999\n1e+05", hints: { key: "a" }, values: [99_999, 100_000] },
+  { what: "declared padded numbers", content: "id,a:number\n1,01\n2,007\n3,2.50", values: [1, 7, 2.5] },
   { what: "padded codes", content: "id,a\n1,007\n2,12", values: ["007", "12"] },
   { what: "long integers", content: "id,a\n1,9007199254740993\n2,1", values: ["9007199254740993", "1"] },
-  { what: "short exponents", content: "id,a\n1,1e5", values: [100_000], warning: /exponent/ },
-  { what: "exponents among fractions", content: "id,a\n1,12E3\n2,0.5", values: [12_000, 0.5], warning: /exponent/ },
-  {
-    what: "PostgreSQL's averages",
-    content: "id,a\n1,3.3333333333333333\n2,0.33333333333333333333",
-    values: [10 / 3, 1 / 3],
-    warning: /^[^\n]*line 2, .*rounded[^\n]*$/,
-  },
-  { what: "SQLite's digits", content: "id,a:json\n1,[19.989999999999998436]", values: [[19.99]], warning: /rounded/ },
-  { what: "points between tabs", content: "id\tp\ta\n1\t2.5\t1.250", values: [1.25], warning: /--decimal point/ },
-  { what: "commas between tabs", content: "id\tp\ta\n1\t2,5\t1.250", values: [1250], warning: /--decimal comma/ },
-  { what: "points between semicolons", content: "id;p;a\n1;2.5;1.250", values: [1.25], warning: /--decimal point/ },
-  { what: "commas between commas", content: 'id,p,a\n1,"19,99","1,250"', values: [1.25], warning: /--decimal comma/ },
-  { what: "positions and prices", content: "id;Pos;p;a\n1;2.3;2,5;1.250", values: [1250], warning: /--decimal comma/ },
   {
     what: "words among times without a zone",
     content: "id,a\n1,2024-03-01 10:00:00\n2,never",
     values: ["2024-03-01 10:00:00", "never"],
   },
-  { what: "plus signs", content: "id,a\n1,+49\n2,+1", values: [49, 1], warning: /^[^\n]*plus sign[^\n]*$/ },
   { what: "doubles", content: "id,a\n1,1.0e+20\n2,1.5e-07\n3,0.10000000000000001", values: [1e20, 1.5e-7, 0.1] },
   {
     what: "numbers by choice",
-    content: "id,a\n1,007\n2,-Inf\n3,NaN\n4,0.33333333333333333333",
+    content: "id,a\n1,007\n2,-Inf\n3,NaN",
     hints: { given: types({ a: "number" }) },
-    values: [7, -Infinity, NaN, 1 / 3],
-    warning: /line 5, .*rounded/,
+    values: [7, -Infinity, NaN],
   },
   { what: "SQL's booleans", content: "id,a:boolean\n1,t\n2,f\n3,1\n4,0", values: [true, false, true, false] },
-  { what: "t and f without a type", content: "id,a\n1,t\n2,f", values: ["t", "f"], warning: /a:boolean/ },
+  { what: "t and f without a type", content: "id,a\n1,t\n2,f", values: ["t", "f"] },
   {
     what: "SQL's timestamps",
     content:
-      "id,a:date\n1,2024-12-31 23:59:59.999999+00\n2,1880-01-01 00:53:28+00:53:28\n3,2024-07-01 02:00:00.5\n4,2024-07-01 00:00-0330",
+      "id,a:date\n1,2024-12-31 23:59:59.999000+00\n2,1880-01-01 00:53:28+00:53:28\n3,2024-07-01 02:00:00.5\n4,2024-07-01 00:00-0330",
     hints: BERLIN,
     values: ["2024-12-31T23:59:59.999Z", "1880-01-01", "2024-07-01T00:00:00.500Z", "2024-07-01T03:30Z"].map(
       (iso) => new Date(iso),
     ),
-    warning: /line 2, .*truncated/,
   },
   {
     what: "the day first",
@@ -286,93 +285,58 @@ for (const { what, content, hints, values, warning = /^$/ } of [
     values: ["x;'=y"],
   },
 ]) {
-  test(`CSV with ${what} is read, with a warning only where a value is in doubt`, async () => {
-    const warnings = [];
-    const records = await read(content, { ...hints, onWarning: (message) => warnings.push(message) });
+  test(`CSV with ${what} is read`, async () => {
     assert.deepEqual(
-      records.map(({ a }) => a),
+      (await read(content, hints)).map(({ a }) => a),
       values,
     );
-    assert.match(warnings.join("\n"), warning);
   });
 }
 
-for (const { what, content, hints, record, warning } of [
-  { what: "the key in capitals", content: "ID,Name\n1,x", record: { id: 1, Name: "x" }, warning: /"ID" .* field "id"/ },
-  { what: "the key with a type", content: "Id:text\n1", record: { id: "1" }, warning: /"Id" .* field "id"/ },
-  { what: "both spellings", content: "id,ID\n1,2", record: { id: 1, ID: 2 }, warning: /^$/ },
-  {
-    what: "the spelling of --column",
-    content: "ID\n1",
-    hints: { given: types({ ID: "text" }) },
-    record: { id: "1" },
-    warning: /"ID" .* field "id"/,
-  },
-  {
-    what: "another spelling of a stored field",
-    content: "id,Zip Code\n1,80331",
-    hints: { stored: types({ zipCode: "text" }) },
-    record: { id: 1, zipCode: "80331" },
-    warning: /"Zip Code" .* field "zipCode"/,
-  },
-  {
-    what: "a declared field that resembles a stored one",
-    content: "id,zip_code:text\n1,x",
-    hints: { stored: types({ zipCode: "text" }) },
-    record: { id: 1, zip_code: "x" },
-    warning: /^$/,
-  },
-]) {
-  test(`a header with ${what} names the right fields`, async () => {
-    const warnings = [];
-    assert.deepEqual(await read(content, { ...hints, onWarning: (message) => warnings.push(message) }), [record]);
-    assert.match(warnings.join("\n"), warning);
-  });
-}
+test("a column is the field of exactly its name", async () => {
+  assert.deepEqual(await read("id,ID\n1,2"), [{ id: 1, ID: 2 }]);
+  const stored = types({ zipCode: "text" });
+  assert.deepEqual(await read("id,zip_code:text\n1,x", { stored }), [{ id: 1, zip_code: "x" }]);
+});
 
-for (const { what, numeral, value, warns = false, refusal } of [
+for (const { what, numeral, value, refusal } of [
   { what: "a last zero", numeral: "2.50", value: 2.5 },
   { what: "a double as C prints it", numeral: "0.10000000000000001", value: 0.1 },
-  { what: "a double as SQLite prints it", numeral: "19.989999999999998436", value: 19.99, warns: true },
-  { what: "an average of PostgreSQL", numeral: "-3.3333333333333333", value: -10 / 3, warns: true },
+  { what: "a double as SQLite prints it", numeral: "19.989999999999998436", refusal: /rounded/ },
+  { what: "an average of PostgreSQL", numeral: "-3.3333333333333333", refusal: /rounded/ },
   { what: "an amount whose cents a double lacks", numeral: "1234567890123456.78", refusal: /rounded/ },
   { what: "a long integer", numeral: "9007199254740993", refusal: /rounded/ },
   { what: "an underflow", numeral: "1e-400", refusal: /rounded to 0/ },
 ]) {
-  test(`CSV, JSON and rooms treat ${what} alike`, async (t) => {
-    const warnings = [];
-    const onWarning = (message) => warnings.push(message);
-    t.mock.method(process.stderr, "write", onWarning);
+  test(`CSV, JSON and rooms treat ${what} alike`, async () => {
     const file = join(folder, "rooms");
     writeFileSync(file, ["a", "b"].map((key) => `{"key":"${key}","state":${numeral}}`).join("\n"));
     for (const readNumber of [
-      async () => (await read(`id,a:number\n1,${numeral}`, { onWarning }))[0].a,
-      async () => [...(await read(`{"a":{"$set":[${numeral}]}}`, { isJson: true, onWarning }))[0].a][0],
+      async () => (await read(`id,a:number\n1,${numeral}`))[0].a,
+      async () => [...(await read(`{"a":{"$set":[${numeral}]}}`, { isJson: true }))[0].a][0],
       async () => decodeCbor((await readRooms(file, false))[0].record[0]),
+      async () => parseArgument("command", numeral),
     ]) {
       if (refusal === undefined) assert.equal(await readNumber(), value);
       else await assert.rejects(readNumber(), { code: "BAD_OPTION", message: refusal });
-      assert.equal(warnings.splice(0).length, warns ? 1 : 0);
     }
   });
 }
 
-test("text as PostgreSQL writes it is kept, or a warning names the option that keeps it", async () => {
+test("text as PostgreSQL writes it is kept, or the refusal names the option that keeps it", async () => {
   const unit = fc.oneof(piece, fc.constantFrom("\r", "\r\n", "\n\uFEFF"));
   const value = fc.option(fc.string({ unit, maxLength: 3 }), { nil: undefined });
   const copy = (cell) => (cell !== undefined && /^$|[",\r\n]/u.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);
   const property = fc.asyncProperty(value, value, fc.boolean(), async (a, b, keepWhitespace) => {
-    const warnings = [];
-    const hints = { given: types({ a: "text", b: "text" }), keepWhitespace, onWarning: (each) => warnings.push(each) };
-    const [record] = await read(`id,a,b\n${[1, copy(a), copy(b)].join()}\n`, hints);
-    const isKept = record.a === a && record.b === b;
-    assert.ok(isKept || !keepWhitespace);
-    assert.match(warnings.join(), isKept ? /^$/ : /--keep-whitespace/);
+    const hints = { given: types({ a: "text", b: "text" }), keepWhitespace };
+    const result = await read(`id,a,b\n${[1, copy(a), copy(b)].join()}\n`, hints).catch((error) => error);
+    if (result instanceof Error && !keepWhitespace) assert.match(result.message, /--keep-whitespace/);
+    else assert.deepEqual([result[0].a, result[0].b], [a, b]);
   });
   await fc.assert(property, { seed: 1, numRuns: 400 });
 });
 
-test("a numeral that is accepted without a warning can be printed again from its value", async () => {
+test("a numeral that is accepted can be printed again from its value", async () => {
   const numeral = fc
     .tuple(fc.constantFrom("", "-", "0", "-0"), fc.bigInt(0n, 10n ** 22n), fc.nat(20), fc.nat(20))
     .map(([prefix, digits, length, scale]) => {
@@ -385,14 +349,12 @@ test("a numeral that is accepted without a warning can be printed again from its
     fc.constantFrom({}, STORED_NUMBERS, { isJson: true }),
     async (cell, hints) => {
       const content = hints.isJson ? `\n{"a":${cell}}` : `id,a\n1,${cell}`;
-      const warnings = [];
-      const result = await read(content, { ...hints, onWarning: (message) => warnings.push(message) }).then(
+      const result = await read(content, hints).then(
         ([{ a }]) => a,
         (error) => error,
       );
       outcomes.add(result instanceof Error ? "refused" : typeof result);
       if (result instanceof Error) assert.match(result.message, /line 2/);
-      else if (/rounded|leading zero/.test(warnings.join())) assert.equal(result, Number(cell));
       else if (String(result) !== cell) assert.equal(result.toFixed(cell.split(".")[1]?.length), cell);
     },
   );

@@ -79,7 +79,7 @@ test("an export imports to the same records, which pass no migration twice", asy
   }
   assert.match(await print('table get prices from "1"'), /^\{"id":"1"/);
   await fails("table import prices from -", /add --migration double.*Nothing was imported/, '{"id":9,"n":1}');
-  await fails(["table", "import", "prices", "from", "-", "--migration", ""], /passed no migration/, '{"id":9}');
+  await fails(["table", "import", "prices", "from", "-", "--no-migration"], /passed no migration/, '{"id":9}');
 });
 
 test("an import keeps existing records, and says what it has written when it fails", async () => {

@@ -35,7 +35,8 @@ function fileWith(content: string | Buffer) {
 }
 const environment = () => ({ ...process.env, QUORATE_ENDPOINTS: node.endpoint });
 const start = (...args: string[]) => spawn(process.execPath, [BIN, ...args], { env: environment(), cwd: folder });
-const importFile = (file: string) => importKeys(file, { json: false, endpoints: [node.endpoint] });
+const importFile = (file: string, more = {}) =>
+  importKeys(file, { json: false, endpoints: [node.endpoint], overwrite: false, ...more });
 const exportTo = (file: string, prefix: string) =>
   exportKeys(node.kv as never, node.client as never, { prefix }, file, 10_000);
 async function stored(prefix: string) {
@@ -65,7 +66,7 @@ test("export and import round-trip any keys and values", async () => {
     const [expected, file] = [await stored("any/"), newFile()];
     assert.equal(await exportTo(file, "any/"), expected.length);
     await node.kv.deleteRange({ prefix: "any/" });
-    assert.deepEqual(await importFile(file), { keys: expected.length, skipped: 0 });
+    assert.deepEqual(await importFile(file), { keys: expected.length, skipped: 0, kept: 0, keptKey: "" });
     assert.deepEqual(await stored("any/"), expected);
     await node.kv.deleteRange({ prefix: "any/" });
   });
@@ -91,7 +92,7 @@ test("an export has the time that is left, and its ephemeral keys are not import
   assert.ok(ttlMs > 3_000_000 && ttlMs < 3_599_990, `${ttlMs}`);
   await assert.rejects(exportTo(file, "life/"), /already exists/);
   await node.kv.deleteRange({ prefix: "life/" });
-  assert.deepEqual(await importFile(file), { keys: 1, skipped: 1 });
+  assert.deepEqual(await importFile(file), { keys: 1, skipped: 1, kept: 0, keptKey: "" });
   assert.deepEqual(await stored("life/"), [["life/session", "616e6e", true]]);
 });
 
@@ -102,7 +103,7 @@ test("an export that fails leaves no file that looks complete", async () => {
   assert.ok(!existsSync(file) && !readdirSync(folder).some((name) => name.endsWith(".new")));
 });
 
-test("lines are imported as they were meant, and the last line of a key wins", async () => {
+test("lines are imported as they were meant, and with --overwrite the last line of a key wins", async () => {
   const lines = [
     `{"key":"as/1","value":null,"base64":"AP8="}`,
     `{"Key":"as/2","VALUE":1.10,"ttl":"1h"}`,
@@ -111,13 +112,40 @@ test("lines are imported as they were meant, and the last line of a key wins", a
     "// a comment",
     `{"key":"as/4","base64":"-_8","ttl_ms":"60000"}`,
   ];
-  await importFile(fileWith(lines.join("\r\n")));
+  await importFile(fileWith(lines.join("\r\n")), { overwrite: true });
   assert.deepEqual(await stored("as/"), [
     ["as/1", "00ff", false],
     ["as/2", Buffer.from("1.10").toString("hex"), true],
     ["as/3", Buffer.from("true").toString("hex"), false],
     ["as/4", "fbff", true],
   ]);
+});
+
+for (const keyspace of [undefined, "kept"]) {
+  test(`an import into ${keyspace ?? "the main store"} can be repeated, and replaces keys only with --overwrite`, async () => {
+    const store = keyspace === undefined ? node.kv : node.keyspace(keyspace);
+    const flags = keyspace === undefined ? [] : ["--keyspace", keyspace];
+    const lines = Array.from({ length: 700 }, (_, index) => `{"key":"own/${index}","value":"file","ttl":"1h"}`);
+    await importFile(fileWith(lines.slice(0, 300).join("\n")), { keyspace });
+    await store.put("own/400", "of a client");
+    await store.put("own/500", "file");
+    const file = fileWith([...lines, '{"key":"own/699","value":"again"}'].join("\n"));
+    const texts = () => Promise.all([0, 400, 401, 699].map(async (index) => (await store.get(`own/${index}`))!.text));
+    const { code, stdout, stderr } = await finished(start("kv", "import", file, "--json", ...flags));
+    assert.deepEqual([code, JSON.parse(stdout)], [1, { file, keys: 698, kept: 3 }]);
+    assert.match(stderr, /were kept.*add --overwrite/);
+    assert.deepEqual(await texts(), ["file", "of a client", "file", "file"]);
+    assert.equal((await finished(start("kv", "import", file, "--overwrite", ...flags))).code, 0);
+    assert.deepEqual(await texts(), ["file", "file", "file", "again"]);
+  });
+}
+
+test("only --all deletes all keys", async () => {
+  const store = node.keyspace("emptied");
+  for (const key of ["a", "b"]) await store.put(key, "v");
+  const del = (...args: string[]) => finished(start("kv", "del", "--keyspace", "emptied", ...args));
+  for (const args of [["--prefix", ""], ["--prefix"], ["a", "--all"]]) assert.equal((await del(...args)).code, 2);
+  assert.match((await del("--all")).stdout, /^2 keys deleted/);
 });
 
 test("a file with a bad line imports nothing, and the error names the line and the field", async () => {
@@ -129,6 +157,7 @@ test("a file with a bad line imports nothing, and the error names the line and t
     [`{"key":"k","base64":"not base64!"}`, /"base64": .* is not base64/],
     [`{"key":"k","value":"a","base64":"Yg=="}`, /differ/],
     [`{"key":"k","value":"v","expires":5}`, /"expires" is unknown/],
+    [`{"key":"k","value":"v","id":5}`, /"id" is unknown/],
     [`{"key":"k","value":"v","ttl":30}`, /"ttl": must be a duration with a unit/],
     [`{"key":"k","value":"v","ttlMs":"60.000"}`, /"ttlMs": must be a whole number/],
     [`{"type":"delete","key":"k","value":"v"}`, /"type": must be "put"/],
@@ -161,7 +190,7 @@ test("an import whose cluster goes away says which lines it wrote", async () => 
   const other = await createNode({ cluster: "d", id: 1, data: newFile(), peers: { 1: `127.0.0.1:${port}` } });
   const watch = other.kv.watch({ key: "a" });
   await watch.started();
-  const child = start("kv", "import", "-", "--endpoints", other.endpoint, "--timeout", "3s");
+  const child = start("kv", "import", "-", "--overwrite", "--endpoints", other.endpoint, "--timeout", "3s");
   const ended = finished(child);
   // The second put of a key is sent only after the first was acknowledged.
   child.stdin.write(
@@ -224,14 +253,11 @@ test("a transaction with a part that would be ignored is refused", async () => {
     [`{"when": [{"key": "a"}]}`, /no "value", "base64", "absent" or "modRevision"/],
     [`{"when": {"key": "a", "absent": true}}`, /"when": must be a list/],
     [`{"when": null}`, /"when": must be a list/],
+    [`{"where": []}`, /"where" is unknown/],
+    [`{"do": [{"deletePrefix": ""}]}`, /must not be empty.*kv del --all/],
     [`{"if": []}`, /"if" is unknown/],
   ];
   for (const [text, message] of cases) await assert.rejects(transact(text), { code: "BAD_OPTION", message });
-});
-
-test("a time to live without a unit gets a warning", async () => {
-  const { code, stderr } = await finished(start("kv", "put", "short", "v", "--ttl", "30", "--timeout", "30d"));
-  assert.deepEqual([code, stderr], [0, "quorate: --ttl 30 means 30 ms. Write 30s for seconds, or 30ms to confirm\n"]);
 });
 
 test(
@@ -257,11 +283,11 @@ test(
   },
 );
 
-test("a watch runs its command for a key with a zero byte", async () => {
+test("a watch of all keys runs its command for a key with a zero byte", async () => {
   const child = start(
     "kv",
     "watch",
-    "zero/",
+    "--all",
     "--",
     "sh",
     "-c",

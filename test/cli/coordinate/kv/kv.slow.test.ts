@@ -54,7 +54,7 @@ describe("quorate kv", () => {
     assert.equal((await kv("", "txn", file)).code, 1);
     const wrong = await kv('{"do": [{"drop": "t"}]}', "txn", "-");
     assert.equal(wrong.code, 2);
-    assert.match(wrong.stderr, /no operation in this object/);
+    assert.match(wrong.stderr, /"drop" is unknown.*put, .*delete/);
   });
 
   test("what was exported is imported again, after all keys with a prefix were deleted", async () => {

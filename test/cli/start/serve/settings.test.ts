@@ -5,7 +5,13 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { Command, CommanderError } from "commander";
 
-import { parseDurationMs, parsePath, splitList, wholeNumber } from "../../../../packages/cli/src/shared/options.ts";
+import {
+  identityOf,
+  parseDurationMs,
+  parsePath,
+  splitList,
+  wholeNumber,
+} from "../../../../packages/cli/src/shared/options.ts";
 import { parsePeers } from "../../../../packages/cli/src/start/serve/serve.ts";
 import { completeOptions } from "../../../../packages/cli/src/start/serve/settings.ts";
 
@@ -31,6 +37,7 @@ async function settings(
     .option("--election-timeout <duration>", "", parseDurationMs)
     .option("--origins <list>", "", splitList)
     .option("--data <folder>", "", parsePath)
+    .option("--tokens <file>", "", parsePath)
     .option("--insecure", "", false)
     .parse(["--config", file, ...flags], { from: "user" });
   const before = process.env;
@@ -75,6 +82,8 @@ test("a file is read as people and Windows save it", async () => {
 test("a wrong setting is refused with its place and the reason", async () => {
   const cases: [unknown, RegExp][] = [
     [`{"id": 1,\n"peer": 7}`, /quorate\.json, line 2, "peer": .* unknown\. Write "peers"/],
+    [{ id: 1, auth: true }, /"auth" is unknown/],
+    [{ id: 1, tokens: "" }, /"tokens": must not be empty/],
     [{ id: 5_000 }, /quorate\.json, line 1, "id": "5000": not a whole number from 1 to 1023/],
     [{ id: 1, data: ["a", "b"] }, /"data": must be text or a number, not a list/],
     [{ id: 1, data: true }, /"data": must be text or a number, not true/],
@@ -94,4 +103,11 @@ test("a wrong setting is refused with its place and the reason", async () => {
     /QUORATE_INSECURE is "perhaps": it must be true or false/,
   );
   await assert.rejects(settings([], {}, { id: null }), CommanderError);
+});
+
+test("an empty variable or file does not switch off a token", async () => {
+  await assert.rejects(settings([], { QUORATE_TOKENS: "" }, { id: 1 }), /QUORATE_TOKENS is empty/);
+  assert.equal((await settings([], { QUORATE_ID: "" }, { id: 1 }))["id"], 1);
+  writeFileSync(file, "\n");
+  assert.throws(() => identityOf({ tls: "certs", tokenFile: file }), { code: "BAD_OPTION", message: /is empty/ });
 });

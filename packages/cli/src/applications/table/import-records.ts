@@ -30,7 +30,8 @@ export interface ImportFlags {
   readonly dateOrder?: DateOrder;
   readonly separator?: string;
   readonly keepWhitespace: boolean;
-  readonly migration?: string;
+  /** False if the records have passed none. */
+  readonly migration?: string | false;
   readonly overwrite: boolean;
   readonly dryRun: boolean;
 }
@@ -55,7 +56,7 @@ export async function importRecords(
         progress.show(endOffset / input.bytes, () => `${count.toLocaleString("en")} records ${verb}`);
         count += 1;
         try {
-          const checked = writer.check(record, line, flags.migration);
+          const checked = writer.check(record, line, flags.migration === false ? "" : flags.migration);
           addTypes(given, checked.record);
           yield checked;
         } catch (error) {
@@ -65,7 +66,7 @@ export async function importRecords(
     };
     const records = await checkKeys(tenant, input.name, pass);
     progress.end();
-    if (checksNothing(tenant.definition.record)) warnOfOtherTypes(stored, given);
+    if (flags.dryRun && checksNothing(tenant.definition.record)) reportOtherTypes(stored, given);
     if (flags.dryRun) return { records, writer };
     for await (const checked of pass("imported")) await writer.add(checked);
     await writer.flush();
@@ -96,21 +97,11 @@ async function openRecords(
   { format, column, decimal, timeZone, dateOrder, separator, keepWhitespace }: ImportFlags,
   progress: LateProgress,
 ): Promise<() => AsyncIterable<ReadRecord>> {
-  const onWarning = (message: string): void => {
-    progress.end();
-    printMessage(message);
-  };
   if ((format ?? formatOfName(input.name) ?? (await formatOfContent(input))) === "jsonl") {
     if (column.size > 0 || decimal !== undefined) throw badOption("--column and --decimal are only for CSV");
     if (timeZone !== undefined || keepWhitespace) throw badOption("--time-zone and --keep-whitespace are only for CSV");
     if ((dateOrder ?? separator) !== undefined) throw badOption("--date-order and --separator are only for CSV");
-    // The file is read several times, and may have a rounded number in each line.
-    let hasWarned = false;
-    return () =>
-      readJsonLines(input, (message) => {
-        if (!hasWarned) onWarning(message);
-        hasWarned = true;
-      });
+    return () => readJsonLines(input);
   }
   return surveyCsv(input, {
     key,
@@ -121,7 +112,6 @@ async function openRecords(
     dateOrder,
     separator,
     keepWhitespace,
-    onWarning,
     onProgress: (endOffset) => progress.show(endOffset / input.bytes, () => "finding the types of the columns"),
     onGuessed(columns) {
       progress.end();
@@ -184,7 +174,7 @@ async function sampleTypes({ keyspace, definition, limit }: OpenTenant): Promise
 }
 
 /** Without a schema, nothing else notices a text in place of a date, or a misspelt field. */
-function warnOfOtherTypes(stored: Types, given: Types): void {
+function reportOtherTypes(stored: Types, given: Types): void {
   if (stored.size === 0) return;
   for (const [field, type] of given) {
     const [name, old] = [JSON.stringify(field), stored.get(field)];

@@ -4,7 +4,7 @@ import { inputError, type InputFile, readLines } from "@quorate/io";
 import { type CsvRow, findSeparator, readCsv } from "@quorate/io/csv";
 import { shown } from "@quorate/io/json";
 import type { Row } from "@quorate/kv";
-import { CellReporter, chooseColumns, type ColumnHints, type SurveyedColumn } from "./choose-columns.ts";
+import { cellError, chooseColumns, type ColumnHints, type SurveyedColumn } from "./choose-columns.ts";
 import { ColumnSurvey } from "./column-survey.ts";
 import { type Column, readCell } from "./read-cell.ts";
 import { readHeader } from "./read-header.ts";
@@ -24,7 +24,6 @@ export interface ReadRecord {
 export interface CsvHints extends ColumnHints {
   readonly separator: string | undefined;
   readonly keepWhitespace: boolean;
-  onWarning(message: string): void;
   onProgress(endOffset: number): void;
   /** Gets the columns whose type only their cells have told, as `NAME:TYPE`. */
   onGuessed(columns: readonly string[]): void;
@@ -40,17 +39,14 @@ export async function formatOfContent(input: InputFile): Promise<Format> {
   return "jsonl";
 }
 
-export async function* readJsonLines(
-  input: InputFile,
-  warn: (message: string) => void = () => undefined,
-): AsyncGenerator<ReadRecord> {
+export async function* readJsonLines(input: InputFile): AsyncGenerator<ReadRecord> {
   for await (const { text, number: line, endOffset } of readLines(input.path, LINE_BYTES_MAX, input)) {
     // A lone carriage return ends no line, but may separate objects.
     for (const object of text.split("\r")) {
       if (/^\s*(?:\/\/.*)?$/u.test(object)) continue;
       if (/^\s*(?:\[|\{\s*$)/u.test(object))
         throw inputError(input.name, line, "each line must be one whole JSON object. To convert a list: jq -c '.[]'");
-      yield { record: parseRecord({ file: input.name, text: object, line, warn }), line, endOffset };
+      yield { record: parseRecord({ file: input.name, text: object, line }), line, endOffset };
     }
   }
 }
@@ -59,9 +55,8 @@ export async function* readJsonLines(
 export async function surveyCsv(input: InputFile, hints: CsvHints): Promise<() => AsyncGenerator<ReadRecord>> {
   const separator = hints.separator ?? (await findSeparator(input));
   const readRows = (): AsyncIterable<CsvRow> => readCsv(input, separator, hints.keepWhitespace);
-  const reporter = new CellReporter(input.name, (message) => hints.onWarning(message));
   const { surveyed, hasEmptyTexts } = await surveyRows(input.name, readRows(), hints);
-  const columns = chooseColumns(surveyed, separator, hints, reporter);
+  const columns = chooseColumns(input.name, surveyed, separator, hints);
   const guessed = columns.flatMap((each) => (each?.typeSource === "cells" ? `${each.field}:${each.type}` : []));
   if (guessed.length > 0) hints.onGuessed(guessed);
 
@@ -69,15 +64,17 @@ export async function surveyCsv(input: InputFile, hints: CsvHints): Promise<() =
     const { field, type } = column;
     const cell = cells[place]!;
     const { isQuoted, hasLostWhitespace } = forms[place]!;
-    const warn = (why: string): void => reporter.warn(field, { line, cell }, why);
-    if (type === "text" && hasLostWhitespace)
-      warn("is read without its outer spaces or carriage returns. To keep them, add --keep-whitespace");
+    if (type === "text" && hasLostWhitespace) {
+      const why =
+        "would lose its outer spaces or carriage returns. To keep them, add --keep-whitespace. Otherwise remove them";
+      throw cellError(input.name, field, { line, cell }, why);
+    }
     if (type === "text" && cell === "") return isQuoted && hasEmptyTexts ? [[field, ""]] : [];
     if (type !== "text" && cell.trim() === "") return [];
     try {
-      return [[field, readCell(cell, column, warn)]];
+      return [[field, readCell(cell, column)]];
     } catch (error) {
-      throw reporter.error(field, { line, cell }, `cannot be read: ${reasonOf(error)}`);
+      throw cellError(input.name, field, { line, cell }, `cannot be read: ${reasonOf(error)}`);
     }
   }
 

@@ -4,7 +4,7 @@ import { decodeCbor, encodeCbor, reasonOf } from "@quorate/base";
 import { escapeControls, inputError } from "@quorate/io";
 import { type JsonSource, Numeral, readJson, shown, unknown } from "@quorate/io/json";
 import type { Row } from "@quorate/kv";
-import { checkNumerals } from "../exact-number.ts";
+import { checkNumerals } from "../../shared/exact-number.ts";
 import { DATE_FORMS, parseDate } from "./timestamps.ts";
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/u;
@@ -35,11 +35,7 @@ export function showValue(value: unknown): string {
   return escapeControls(JSON.stringify(toJson(value)));
 }
 
-/**
- * Tells `source.warn` if it rounds a number.
- *
- * @throws QuorateError `BAD_OPTION`, with the file and the line.
- */
+/** @throws QuorateError `BAD_OPTION`, with the file and the line. */
 export function parseRecord(source: JsonSource): Row {
   return parseWith(source, (json) => {
     if (typeof json !== "object" || json === null || Array.isArray(json) || json instanceof Numeral)
@@ -63,8 +59,7 @@ function parseWith<T>(source: JsonSource, convert: (json: unknown) => T): T {
   const json = exported ?? readJson({ ...source, hasExactNames: true }, unknown());
   try {
     const value = convert(json);
-    const warning = exported === null ? checkNumerals(numeralsOf(json)) : null;
-    if (warning !== null) source.warn?.(inputError(source.file, source.line ?? 0, warning).message);
+    if (exported === null) checkNumerals(numeralsOf(json));
     return value;
   } catch (error) {
     throw inputError(source.file, source.line ?? 0, reasonOf(error));

@@ -51,7 +51,7 @@ export class RecordWriter {
     const last = lastMigrationOf(definition);
     if ((named ?? usual) === undefined && last !== "")
       throw badOption(
-        `the record does not say whether it has passed the migration "${last}". If it has today's form, add --migration ${shellWord(last)}. If it is older than all migrations, add --migration ""`,
+        `the record does not say whether it has passed the migration "${last}". If it has today's form, add --migration ${shellWord(last)}. If it is older than all migrations, add --no-migration`,
       );
     const needed = lastMigrationOf((this.#definition ??= this.#chooseDefinition(passed)));
     if (passed !== needed)

@@ -80,6 +80,7 @@ export function addTable(program: Command, withCommon: (command: Command) => Com
         .default(new Map(), "none"),
     )
     .option("--migration <name>", "the last migration that the records have passed, if the file does not say it")
+    .option("--no-migration", "the records are older than all migrations")
     .option("--decimal <mark>", "point or comma, if the numbers of CSV do not show it", parseMark)
     .option(
       "--time-zone <zone>",
@@ -186,7 +187,7 @@ async function find(
   text: string | undefined,
   options: TenantOptions & { readonly limit?: number },
 ): Promise<void> {
-  const where = parseRecord({ file: "the condition", text: text ?? "{}", warn: printMessage });
+  const where = parseRecord({ file: "the condition", text: text ?? "{}" });
   await withTenant(table, name, false, options, async (tenant) => {
     let count = 0;
     for await (const record of findRecords(tenant, where)) {
@@ -200,7 +201,7 @@ async function find(
 
 async function put(table: string, name: string, text: string, options: TenantOptions): Promise<void> {
   const json = text === "-" ? await readInput("-") : text;
-  const record = parseRecord({ file: "the record", text: json, warn: printMessage });
+  const record = parseRecord({ file: "the record", text: json });
   await withTenant(table, name, true, options, async (tenant) => {
     const writer = new RecordWriter(tenant, true);
     const checked = writer.check(record, 1, lastMigrationOf(tenant.definition));

@@ -22,6 +22,7 @@ const PASSING_STATUSES: readonly number[] = [Status.unavailable, Status.outOfRan
 interface EtcdOptions extends CommonOptions {
   readonly prefix: string;
   readonly follow: boolean;
+  readonly overwrite: boolean;
   readonly etcdCacert?: string;
   readonly etcdCert?: string;
   readonly etcdKey?: string;
@@ -31,10 +32,6 @@ interface EtcdOptions extends CommonOptions {
 
 interface ImportOptions extends EtcdOptions {
   readonly deleteOthers: boolean;
-}
-
-interface ExportOptions extends EtcdOptions {
-  readonly overwrite: boolean;
 }
 
 /** Adds the commands `quorate etcd import` and `export`. */
@@ -61,6 +58,7 @@ export function addEtcd(program: Command, withCommon: (command: Command) => Comm
       "copy the keys and leases of a running etcd, and compare them; a repetition also deletes what etcd has deleted",
     )
       .option("--follow", "go on copying etcd's changes until Ctrl-C or SIGTERM", false)
+      .option("--overwrite", "also replace the keys that other clients have written", false)
       .option("--delete-others", "also delete the keys that etcd lacks and no import has written", false),
   ).action(importFrom);
   withAccess(
@@ -88,6 +86,7 @@ async function importFrom(url: string, options: ImportOptions): Promise<void> {
       targets.push(new Target(client, timeoutOf(options), range, await source.readClusterId()));
       const followsUntil = options.follow ? switched.signal : undefined;
       return await new EtcdCopy(source, targets.at(-1)!, {
+        overwrites: options.overwrite,
         deletesOthers: options.deleteOthers,
         followsUntil,
         say: printMessage,
@@ -119,7 +118,7 @@ async function importFrom(url: string, options: ImportOptions): Promise<void> {
   }
 }
 
-async function exportTo(url: string, options: ExportOptions): Promise<void> {
+async function exportTo(url: string, options: EtcdOptions): Promise<void> {
   const { prefix, overwrite: overwrites, follow, json } = options;
   requireWholeLogin(options);
   const tls = readTls(url, options);
@@ -205,7 +204,7 @@ function explain(error: unknown, url: string, keys: number, mayHaveSwitched: boo
   const failure = error instanceof EtcdError ? badOption(`the keys of ${url} cannot be read: ${error.message}`) : error;
   if (!(failure instanceof QuorateError)) return error;
   const advice = mayHaveSwitched
-    ? "If you run the command again, it undoes what clients have changed in etcd's keys on Quorate"
+    ? "If you run the command again with --overwrite, it undoes what clients have changed in etcd's keys on Quorate"
     : "It is safe to run the command again";
   const message = `${failure.message.replace(/\.$/, "")}. ${keys} keys were copied. ${advice}`;
   const outcome = failure.outcome === "not-applied" && keys > 0 ? "applied" : failure.outcome;

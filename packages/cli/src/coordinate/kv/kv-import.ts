@@ -7,10 +7,10 @@ import { KV_LIMITS, operation, TENANT_LENGTH_MAX } from "@quorate/kv";
 import { PARTS_MAX } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 
+import { createKeys } from "./create-keys.ts";
 import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
 import { isKeyspace, type Store, type StoreOptions, withStore } from "./kv-store.ts";
 import { timeoutOf } from "../../shared/options.ts";
-import { printMessage } from "../../shared/output.ts";
 import { KeyProgress } from "../../shared/progress.ts";
 import { repeatLateWrite } from "../../shared/repeat-late-write.ts";
 
@@ -26,7 +26,8 @@ interface BatchLimits {
 
 /** In the main store, each key gets a revision of its own. */
 const SINGLE_PUTS: BatchLimits = { keysMax: 1, bytesMax: Infinity, concurrentMax: 64 };
-const TRANSACTIONS: BatchLimits = { keysMax: PARTS_MAX, bytesMax: 256 << 10, concurrentMax: 8 };
+/** Each key may need a condition besides its put. */
+const TRANSACTIONS: BatchLimits = { keysMax: PARTS_MAX / 2, bytesMax: 256 << 10, concurrentMax: 8 };
 
 interface ImportedKey {
   /** Empty for the store that the flags select. */
@@ -39,7 +40,12 @@ interface ImportedKey {
 }
 
 export interface ImportResult {
+  /** The lines whose value the store has now. */
   readonly keys: number;
+  /** The lines that were not imported, because their key exists with another value or lifetime. */
+  readonly kept: number;
+  /** The key of one such line. */
+  readonly keptKey: string;
   /** Ephemeral keys: without their session, they would stay for ever. */
   readonly skipped: number;
 }
@@ -70,13 +76,16 @@ const lineSchema = converted(lineFields, (given, refuse: Refuse) => ({
 }));
 
 /**
- * Writes each key of a file, or of standard input for `-`. Other keys stay as they are.
+ * Writes each key of a file, or of standard input for `-`. Keys that exist are replaced only with `overwrite`.
  *
  * @throws QuorateError that says which lines were imported.
  */
-export async function importKeys(file: string, options: StoreOptions): Promise<ImportResult> {
+export async function importKeys(
+  file: string,
+  options: StoreOptions & { readonly overwrite: boolean },
+): Promise<ImportResult> {
   const stats = file === "-" ? undefined : statSync(file, { throwIfNoEntry: false });
-  const writer = new KeyWriter(inputName(file), timeoutOf(options).timeoutMs);
+  const writer = new KeyWriter(inputName(file), timeoutOf(options).timeoutMs, options.overwrite);
   const progress = new KeyProgress("imported");
   let skipped = 0;
   const entries = readKeys(file, options, () => (skipped += 1));
@@ -85,7 +94,7 @@ export async function importKeys(file: string, options: StoreOptions): Promise<I
     if (stats?.isFile() === true) for await (const _ of readKeys(file, options, () => undefined));
     // Connect only when there is a key, so that a slow pipe does not count as a cluster that is silent.
     const first = await entries.next();
-    if (first.done === true) return { keys: 0, skipped };
+    if (first.done === true) return { keys: 0, skipped, kept: 0, keptKey: "" };
     await withStore(options, async (kv, quorate) => {
       writer.quorate = quorate;
       const storeOf = (tenant: string): Store => (tenant === "" ? kv : quorate.tenants(options.keyspace!).at(tenant));
@@ -106,7 +115,7 @@ export async function importKeys(file: string, options: StoreOptions): Promise<I
     if (file === "-") process.stdin.destroy();
   }
   if (writer.hasFailed) throw writer.explain(null);
-  return { keys: writer.keys, skipped };
+  return { keys: writer.keys - writer.kept, skipped, kept: writer.kept, keptKey: writer.keptKey };
 }
 
 async function* readKeys(
@@ -139,7 +148,7 @@ async function* readKeys(
     }
     // A lone carriage return ends no line, but may separate objects.
     for (const object of content.includes("\r") ? content.split(/(?<=\})\s*\r\s*(?=\{)/) : [content]) {
-      const { isEphemeral, ...entry } = readJson({ file: name, text: object, line, warn: printMessage }, lineSchema);
+      const { isEphemeral, ...entry } = readJson({ file: name, text: object, line }, lineSchema);
       if (isEphemeral) onSkipped();
       else yield placed({ ...entry, line, endOffset });
     }
@@ -174,23 +183,29 @@ function idOf(entry: ImportedKey): string {
 
 /** Writes batches of keys concurrently, and knows which of them were written. */
 class KeyWriter {
+  /** The lines that are done, including those that `kept` counts. */
   keys = 0;
+  kept = 0;
+  keptKey = "";
   /** Must be set before the first key. */
   quorate: Quorate | null = null;
   readonly #file: string;
   readonly #timeoutMs: number;
+  readonly #overwrites: boolean;
   readonly #pending = new Set<Promise<void>>();
   readonly #pendingByKey = new Map<string, Promise<void>>();
   readonly #failures: { line: number; keysBefore: number; keys: number; error: QuorateError }[] = [];
   /** The keys that were not sent yet. */
   #batch: ImportedKey[] = [];
+  readonly #batchKeys = new Set<string>();
   #batchBytes = 0;
   #batchStore: Store | null = null;
   #sent = 0;
   #onFailed = (): void => undefined;
 
-  constructor(file: string, timeoutMs: number) {
+  constructor(file: string, timeoutMs: number, overwrites: boolean) {
     this.#file = file;
+    this.#overwrites = overwrites;
     this.#timeoutMs = timeoutMs;
   }
 
@@ -201,15 +216,16 @@ class KeyWriter {
   /** Resolves when there is room for the next key. Sends nothing, and returns false, after a write has failed. */
   async put(store: Store, entry: ImportedKey): Promise<boolean> {
     const { keysMax, bytesMax, concurrentMax } = isKeyspace(store) ? TRANSACTIONS : SINGLE_PUTS;
-    // A batch has the keys of one tenant.
-    if (this.#batch.length > 0 && this.#batch[0]!.tenant !== entry.tenant) {
+    // A batch has the keys of one tenant, and each of them once.
+    if (this.#batch.length > 0 && (this.#batch[0]!.tenant !== entry.tenant || this.#batchKeys.has(entry.key))) {
       if (this.#pending.size >= concurrentMax) await this.#pending.values().next().value;
       this.#send();
     }
-    // The last line of a key must win, and concurrent writes have no order.
+    // The lines of a key must keep their order, and concurrent writes have no order.
     while (this.#pendingByKey.has(idOf(entry))) await this.#pendingByKey.get(idOf(entry));
     this.#batchStore = store;
     this.#batch.push(entry);
+    this.#batchKeys.add(entry.key);
     this.#batchBytes += entry.key.length + entry.value.length;
     const isFull = this.#batch.length >= keysMax || this.#batchBytes >= bytesMax;
     if (isFull && this.#pending.size >= concurrentMax) await this.#pending.values().next().value;
@@ -221,15 +237,24 @@ class KeyWriter {
     const batch = this.#batch;
     if (batch.length === 0 || this.hasFailed) return;
     [this.#batch, this.#batchBytes] = [[], 0];
+    this.#batchKeys.clear();
     const keysBefore = this.#sent;
     this.#sent += batch.length;
     const store = this.#batchStore!;
-    const write = (): Promise<unknown> => this.#write(store, batch);
+    let kept: readonly string[] = [];
+    const write = async (): Promise<void> => {
+      if (this.#overwrites) await this.#overwrite(store, batch);
+      else kept = await createKeys(store, batch, this.#timeoutMs);
+    };
     const written: Promise<void> = (
       isKeyspace(store) ? repeatLateWrite(this.quorate!, this.#timeoutMs, write) : write()
     )
       .then(
-        () => void (this.keys += batch.length),
+        () => {
+          this.keys += batch.length;
+          this.kept += kept.length;
+          this.keptKey ||= kept[0] ?? "";
+        },
         (error: QuorateError) => {
           this.#failures.push({ line: batch[0]!.line, keysBefore, keys: batch.length, error });
           this.#onFailed();
@@ -245,7 +270,7 @@ class KeyWriter {
     for (const entry of batch) this.#pendingByKey.set(idOf(entry), written);
   }
 
-  #write(store: Store, batch: readonly ImportedKey[]): Promise<unknown> {
+  #overwrite(store: Store, batch: readonly ImportedKey[]): Promise<unknown> {
     const timeoutMs = this.#timeoutMs;
     const [first] = batch;
     if (batch.length === 1) return store.put(first!.key, first!.value, { ttlMs: first!.ttlMs, timeoutMs });
@@ -286,14 +311,15 @@ class KeyWriter {
       ...(this.keys + unknownKeys === 0 ? ["Nothing was imported"] : []),
       ...(keysBefore > 0 ? [`The lines before it were imported (${keysBefore} keys)`] : []),
       ...(this.keys > keysBefore ? [`${this.keys - keysBefore} keys of later lines were imported`] : []),
+      ...(this.kept > 0 ? [`Of these, ${this.kept} keys exist with another value or lifetime and were kept`] : []),
       ...(unknownKeys > 0 ? [`${unknownKeys} keys may have been imported. It is safe to import the file again`] : []),
     ];
-    const outcome = unknownKeys > 0 ? "unknown" : this.keys > 0 ? "applied" : "not-applied";
+    const outcome = unknownKeys > 0 ? "unknown" : this.keys > this.kept ? "applied" : "not-applied";
     return new QuorateError(
       error.code,
       outcome,
       sentences.join(". "),
-      { ...error.detail, keys: this.keys },
+      { ...error.detail, keys: this.keys - this.kept },
       null,
       error,
     );

@@ -4,7 +4,6 @@ import { compare, type Condition, type Operation, operation, type OperationResul
 
 import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
 import { jsonValue } from "./kv-value.ts";
-import { printMessage } from "../../shared/output.ts";
 
 /** A transaction that was parsed from the input of `quorate kv txn`. */
 export interface ParsedTransaction {
@@ -63,7 +62,11 @@ const operationFields = fields({
   ...VALUE_FIELDS,
   ...TTL_FIELDS,
   delete: optional(key),
-  deletePrefix: optional(text),
+  deletePrefix: optional(
+    converted(text, (prefix, refuse) =>
+      prefix === "" ? refuse("must not be empty. To delete all keys, run: quorate kv del --all") : prefix,
+    ),
+  ),
   increment: optional(key),
   by: optional(wholeNumber(-Number.MAX_SAFE_INTEGER)),
   get: optional(key),
@@ -96,7 +99,7 @@ const transaction = fields({
  * @throws QuorateError `BAD_OPTION` if it is not valid.
  */
 export async function readTransaction(file: string): Promise<ParsedTransaction> {
-  const source = { file: inputName(file), text: await readInput(file, FILE_BYTES_MAX), warn: printMessage };
+  const source = { file: inputName(file), text: await readInput(file, FILE_BYTES_MAX) };
   const given = readJson(source, transaction);
   return { when: given.when.flat(), operations: given.do, otherwise: given.otherwise };
 }

@@ -15,7 +15,7 @@ import {
 } from "./kv-store.ts";
 import { jsonValue, lineOf, printValue, valueFrom } from "./kv-value.ts";
 import { watchKeys } from "./kv-watch.ts";
-import { durationWithWarning, timeoutOf, wholeNumber } from "../../shared/options.ts";
+import { durationWithUnitBelow, timeoutOf, wholeNumber } from "../../shared/options.ts";
 import { print, printJson, printMessage, printRow } from "../../shared/output.ts";
 
 type WithCommon = (command: Command) => Command;
@@ -50,6 +50,12 @@ interface WatchOptions extends StoreOptions {
   readonly rev?: number;
   readonly cursor?: string;
   readonly exact: boolean;
+  readonly all: boolean;
+}
+
+interface DeleteOptions extends StoreOptions {
+  readonly prefix: boolean;
+  readonly all: boolean;
 }
 
 const TRANSACTION_HELP = `
@@ -65,6 +71,7 @@ Each line is one JSON object of at most 8 MiB, with "value" or "base64", and opt
   {"key": "session/7", "value": "ann", "ttl": "30m"}
 With --keyspace, a line may name its "tenant", as in the files of export --all-tenants.
 An export has the time that each key had left, which starts again at the import. Ephemeral keys are skipped.
+Without --overwrite, it keeps keys that exist, even from an earlier line, and exits with 1 if one differs from its line.
 A file is checked before the first write. A pipe is imported as it arrives, up to the first bad line.`;
 
 const parseRevision = wholeNumber(1, Number.MAX_SAFE_INTEGER);
@@ -95,6 +102,9 @@ function addReads(group: Command, withCommon: WithCommon): void {
     .argument("[prefix]", "only keys that start with this text (default: all keys)", "")
     .argument("[command...]", "command to run for each change; see below")
     .option("--exact", "watch only this key, not all keys that start with it", false)
+    .addOption(
+      new Option("--all", "in place of the prefix, before a command: watch all keys").default(false).conflicts("exact"),
+    )
     .option("--rev <revision>", "start at this revision (default: now)", parseRevision)
     .option("--cursor <cursor>", "in a keyspace: resume after the cursor that an earlier watch has printed")
     .addHelpText(
@@ -113,7 +123,7 @@ function addWrites(group: Command, withCommon: WithCommon): void {
   const ttlOption = [
     "--ttl <duration>",
     "delete the key after this time, such as 30s or 1h30m",
-    durationWithWarning("--ttl", Infinity),
+    durationWithUnitBelow(Infinity),
   ] as const;
 
   withCommon(group.command("put").description("write a key").argument("<key>"))
@@ -126,8 +136,9 @@ function addWrites(group: Command, withCommon: WithCommon): void {
       else print(`revision ${written.revision}`);
     });
 
-  withCommon(group.command("del").description("delete a key").argument("<key>"))
+  withCommon(group.command("del").description("delete a key").argument("[key]"))
     .option("--prefix", "delete all keys that start with this text", false)
+    .addOption(new Option("--all", "in place of the key: delete all keys").default(false).conflicts("prefix"))
     .action(del);
 
   withCommon(group.command("cas").description("write a key only if it has the expected value").argument("<key>"))
@@ -160,14 +171,22 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
 
   withCommon(group.command("import").description("write all keys of an exported file"))
     .argument("<file>", "exported file; - reads standard input")
+    .option("--overwrite", "replace keys that exist", false)
     .addHelpText("after", IMPORT_HELP)
-    .action(async (file: string, options: StoreOptions) => {
-      const { importKeys } = await import("./kv-import.ts");
-      const { keys, skipped } = await importKeys(file, options);
-      if (skipped > 0) printMessage(`skipped ${skipped} ephemeral keys, which only their own clients can write again`);
-      if (options.json) printJson({ file, keys, ...(skipped > 0 ? { skipped } : {}) });
-      else print(`imported ${keys} keys`);
-    });
+    .action(importFromFile);
+}
+
+async function importFromFile(file: string, options: StoreOptions & { readonly overwrite: boolean }): Promise<void> {
+  const { importKeys } = await import("./kv-import.ts");
+  const { keys, skipped, kept, keptKey } = await importKeys(file, options);
+  if (skipped > 0) printMessage(`skipped ${skipped} ephemeral keys, which only their own clients can write again`);
+  if (options.json) printJson({ file, keys, ...(skipped > 0 ? { skipped } : {}), ...(kept > 0 ? { kept } : {}) });
+  else print(`imported ${keys} keys`);
+  if (kept === 0) return;
+  process.exitCode = 1;
+  printMessage(
+    `${kept} keys, such as ${JSON.stringify(keptKey)}, exist with another value or lifetime and were kept. To replace them, add --overwrite`,
+  );
 }
 
 async function exportToFile(file: string, prefix: string, options: ExportOptions): Promise<void> {
@@ -229,8 +248,9 @@ async function range(prefix: string, options: RangeOptions): Promise<void> {
   if (page.next !== "") printMessage("there are more keys; raise --limit to see them");
 }
 
-async function watch(prefix: string, command: readonly string[], options: WatchOptions): Promise<void> {
-  const { json, exact, rev = 0, cursor } = options;
+async function watch(first: string, rest: readonly string[], options: WatchOptions): Promise<void> {
+  const { json, exact, all, rev = 0, cursor } = options;
+  const [prefix, command] = all && first !== "" ? ["", [first, ...rest]] : [first, rest];
   const stopController = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => stopController.abort());
   try {
@@ -247,9 +267,12 @@ async function watch(prefix: string, command: readonly string[], options: WatchO
   }
 }
 
-async function del(key: string, options: StoreOptions & { readonly prefix: boolean }): Promise<void> {
-  const { json, prefix } = options;
-  if (!prefix) {
+async function del(given: string | undefined, options: DeleteOptions): Promise<void> {
+  const { json, prefix, all } = options;
+  if (all === (given !== undefined))
+    throw new QuorateError("BAD_OPTION", "not-applied", "give either a key, or --all to delete all keys");
+  const key = given ?? "";
+  if (!prefix && !all) {
     const { deleted, revision: rev } = await withStore(options, (kv) => kv.delete(key, timeoutOf(options)));
     if (json) printJson({ key, deleted, revision: rev });
     else print(deleted ? `deleted, revision ${rev}` : `no key "${key}"`);
@@ -257,7 +280,7 @@ async function del(key: string, options: StoreOptions & { readonly prefix: boole
   }
   const { deleted, last } = await withStore(options, async (kv) => {
     for (let count = 0; ;) {
-      const part = await kv.deleteRange({ prefix: key }, { ...timeoutOf(options), limit: 10_000 });
+      const part = await kv.deleteRange(keysUnder(key), { ...timeoutOf(options), limit: 10_000 });
       count += part.count;
       if (!part.more) return { deleted: count, last: part };
     }

@@ -6,7 +6,7 @@ import type { RaiseOptions } from "./lock-raise.ts";
 import { type LockRunOptions, runUnderLock, runWhileLeader } from "./lock-run.ts";
 import {
   type CommonOptions,
-  durationWithWarning,
+  durationWithUnitBelow,
   parseDurationMs,
   timeoutOf,
   wholeNumber,
@@ -45,8 +45,8 @@ The exit code is that of the command, or:
 With --once-per 24h, the command runs successfully only once a day, on one of your machines. Start it by
 cron on all of them. If it fails, or if its machine dies, the next machine runs it. While another machine
 runs it, quorate waits, unless you set --timeout or --try. If that run succeeds, quorate exits with 0.
-The period begins with the start of the last successful run. It ends a tenth early, so that cron can start
-the command at the same time each day.`;
+A run may begin up to a tenth of the period early, so that cron can start the command at the same time each
+day. That does not make later runs due any earlier.`;
 
 const RAISE_HELP = `
 A cluster that was made anew, without a backup, begins with low fencing tokens. Resources that have seen the old
@@ -92,7 +92,7 @@ export function addLock(program: Command, withCommon: (command: Command) => Comm
       .requiredOption("--force", "required, because the holder has not agreed")
       .option(
         "--token <token>",
-        "take the lock only from the holder with this fencing token",
+        "take the lock only from the holder with this fencing token (default: from all holders)",
         wholeNumber(1, Number.MAX_SAFE_INTEGER),
       )
       .option("--now", "do not wait until the holder has stopped; for a while, two clients may hold the lock", false)
@@ -127,13 +127,13 @@ function withRunOptions(command: Command): Command {
     .argument("<command...>")
     .addOption(
       new Option("--ttl <duration>", "if this machine dies, release the lock after this time")
-        .argParser(durationWithWarning("--ttl", 1_000))
+        .argParser(durationWithUnitBelow(1_000))
         .default(10_000, "10s"),
     )
     .option(
       "--hold-max <duration>",
       "stop the command after this time: SIGTERM, and a third of --ttl later SIGKILL (default: no limit)",
-      durationWithWarning("--hold-max", 10_000),
+      durationWithUnitBelow(10_000),
     )
     .option("--quiet", "if the command does not run, print nothing unless there is an error", false)
     .passThroughOptions(false);
@@ -142,7 +142,12 @@ function withRunOptions(command: Command): Command {
 async function release(name: string, options: ReleaseOptions): Promise<void> {
   const { now, reason, token } = options;
   const revoked = await withCluster(options, ({ lock }) =>
-    lock.forceRelease(name, { ...timeoutOf(options), now, reason, ...(token === undefined ? {} : { token }) }),
+    lock.forceRelease(name, {
+      ...timeoutOf(options),
+      now,
+      reason,
+      ...(token === undefined ? { allHolders: true } : { token }),
+    }),
   );
   if (options.json) printJson({ lock: name, revoked });
   else if (revoked.length === 0) print(`nobody holds ${name}`);

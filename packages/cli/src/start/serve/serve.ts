@@ -20,7 +20,7 @@ import {
   machineOption,
 } from "../../shared/load-machines.ts";
 import {
-  durationWithWarning,
+  durationWithUnitBelow,
   parseBytes,
   parseDurationMs,
   parsePath,
@@ -173,7 +173,7 @@ export function addServe(program: Command): void {
     .option(
       "--repair-after <duration>",
       "copy the data of a node to other nodes after it has been silent for this time (default: 5m)",
-      durationWithWarning("--repair-after", 10_000),
+      durationWithUnitBelow(10_000),
     )
     .option("--manual-upgrades", "use new versions of state machines only after: quorate upgrade activate", false)
     .option("--tls <folder>", "certificates of this node: ca.crt, tls.crt and tls.key (quorate certs)", parsePath)

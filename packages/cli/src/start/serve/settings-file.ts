@@ -3,8 +3,8 @@ import type { Option } from "commander";
 import { readTextFile } from "@quorate/io";
 import { converted, fields, nullish, Numeral, readJson, type Refuse, shown, unknown } from "@quorate/io/json";
 
+import { mayBeEmpty } from "../../shared/missing-values.ts";
 import { parseSetting } from "../../shared/options.ts";
-import { printMessage } from "../../shared/output.ts";
 
 /** Flags that take several values, which the file may have as a list or an object. */
 const TAKES_SEVERAL = /<list>|<name=number>|^--machine /;
@@ -26,7 +26,7 @@ export function readSettings(
     );
     return [option.attributeName(), nullish(setting)] as const;
   });
-  return readJson({ file, text: readTextFile(file), warn: printMessage }, fields(Object.fromEntries(schemas)));
+  return readJson({ file, text: readTextFile(file) }, fields(Object.fromEntries(schemas)));
 }
 
 function settingOf(option: Option, value: unknown, refuse: Refuse): unknown {
@@ -44,6 +44,7 @@ function settingOf(option: Option, value: unknown, refuse: Refuse): unknown {
     text = Object.entries(value!)
       .map(([name, each]) => `${name}=${word(each)}`)
       .join(",");
+  if (text === "" && !mayBeEmpty(option)) refuse("must not be empty. Give a value, or remove the field");
   try {
     return parseSetting(option, text);
   } catch (error) {

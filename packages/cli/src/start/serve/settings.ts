@@ -5,6 +5,8 @@ import { parseSetting } from "../../shared/options.ts";
 
 /** The option with the path of the settings file. */
 const CONFIG_OPTION = "config";
+/** An empty variable counts as unset, except for these options: without them, the node may serve everybody. */
+const GUARDS: readonly string[] = ["tokens", "tls", CONFIG_OPTION];
 
 /** Text at the end of the help of a command that uses {@link completeOptions}. */
 export const SETTINGS_HELP = `
@@ -25,8 +27,11 @@ export async function completeOptions(command: Command, required: readonly strin
   const options = command.options.filter((option) => option.attributeName() !== "json");
   for (const option of options) {
     const text = process.env[environmentVariable(option)];
-    if (text !== undefined && text !== "" && isUnset(command, option.attributeName())) {
-      command.setOptionValueWithSource(option.attributeName(), parseVariable(option, text), "env");
+    if (text === undefined || !isUnset(command, option.attributeName())) continue;
+    if (text !== "") command.setOptionValueWithSource(option.attributeName(), parseVariable(option, text), "env");
+    else if (GUARDS.includes(option.attributeName())) {
+      const message = `${environmentVariable(option)} is empty. Set it to a path, or unset it to run without --${option.name()}`;
+      throw new QuorateError("BAD_OPTION", "not-applied", message);
     }
   }
   const file = command.getOptionValue(CONFIG_OPTION) as string | undefined;

@@ -19,7 +19,7 @@ import { describeReport } from "../../shared/loss-report.ts";
 import { printOldDataAdvice } from "../../shared/old-data.ts";
 import {
   type CommonOptions,
-  durationWithWarning,
+  durationWithUnitBelow,
   parseDurationMs,
   parseEndpoints,
   timeoutOf,
@@ -134,7 +134,7 @@ export function addSiteFailover(command: Command): void {
     .option(
       "--lock-pause <duration>",
       "after a loss, grant no locks for this time (default: the longest lifetime of a session)",
-      (text) => (text === "0" ? 0 : Math.round(durationWithWarning("--lock-pause", 1_000)(text))),
+      (text) => (text === "0" ? 0 : Math.round(durationWithUnitBelow(1_000)(text))),
     )
     .action(async (site: string, options: FailoverOptions) => {
       const { acceptLoss, force, dryRun, lockPause = null } = options;

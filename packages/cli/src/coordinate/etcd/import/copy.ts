@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError } from "@quorate/base";
-import { NO_LEASE } from "@quorate/kv";
+import { type ImportedSpan, NO_LEASE } from "@quorate/kv";
 import { KeyProgress } from "../../../shared/progress.ts";
 import { Capacity } from "./capacity.ts";
 import {
@@ -42,6 +42,8 @@ export interface CopyReport {
 }
 
 export interface CopyOptions {
+  /** Whether to replace the keys that another client of the target has written. */
+  readonly overwrites: boolean;
   /** Whether to delete the keys that etcd lacks, even if no import has written them. */
   readonly deletesOthers: boolean;
   /** If present, the copy follows etcd's changes until this aborts. */
@@ -57,6 +59,8 @@ export class EtcdCopy {
   readonly #leases: Leases;
   /** The keys of the source at `#revision`. */
   readonly #wanted: Inventory = new Map();
+  /** The keys that the target had from other clients when the copy began, and that etcd lacked. */
+  #otherKeys: ReadonlySet<string> = new Set();
   #revision = 0;
   #deletedCount = 0;
   #replacedCount = 0;
@@ -92,8 +96,15 @@ export class EtcdCopy {
     const { followsUntil, say } = this.#options;
     this.#revision = await this.#source.readRevision();
     await this.#check();
+    const present = await this.#target.takeInventory(await this.#target.readRevision());
+    const spans = await this.#target.readImports();
+    const replaced = listMissing(this.#wanted, present).filter(
+      (name) => present.has(name) && !isImported(present.get(name)!.modRevision, spans),
+    );
+    this.#requireOverwrite(replaced);
+    this.#replacedCount = replaced.length;
     await this.#target.continueAbove(this.#revision);
-    await this.#reconcile(signal);
+    await this.#reconcile(present, spans, signal);
     if (followsUntil !== undefined) await this.#follow(followsUntil, signal);
     await this.#target.continueAbove(this.#revision + LATE_REVISIONS);
     await this.#leases.renewAll();
@@ -113,16 +124,18 @@ export class EtcdCopy {
     capacity.require();
   }
 
-  async #reconcile(signal: AbortSignal): Promise<void> {
+  #requireOverwrite(replaced: readonly string[]): void {
+    if (replaced.length === 0 || this.#options.overwrites) return;
+    const message = `Quorate has ${nameKeys(replaced)} from other clients, and etcd has another value or lease. To replace them, add --overwrite`;
+    throw new QuorateError("REFUSED", "not-applied", message);
+  }
+
+  async #reconcile(present: Inventory, spans: readonly ImportedSpan[], signal: AbortSignal): Promise<void> {
     const [target, wanted] = [this.#target, this.#wanted];
-    const present = await target.takeInventory(await target.readRevision());
-    const spans = await target.readImports();
     const { imported, others } = listExtra(wanted, present, spans);
     const deleted = this.#options.deletesOthers ? [...imported, ...others] : imported;
-    const isReplaced = (name: string): boolean =>
-      present.has(name) && !isImported(present.get(name)!.modRevision, spans);
     this.#deletedCount = deleted.length;
-    this.#replacedCount = target.isOld ? 0 : listMissing(wanted, present).filter(isReplaced).length;
+    this.#otherKeys = new Set(this.#options.deletesOthers ? [] : others);
     const leased = new Map<string, Key | null>(listLeasedToCreate(wanted, present).map((name) => [name, null]));
     await target.write([...deleted, ...[...leased.keys()].filter((name) => present.has(name))].map(toDelete));
     // The keys that stay must not expire meanwhile.
@@ -193,6 +206,7 @@ export class EtcdCopy {
   async #take(changes: readonly Change[]): Promise<void> {
     if (changes.length === 0) return;
     new Capacity().add(changes).require();
+    this.#requireOverwrite(changes.map(({ name }) => name).filter((name) => this.#otherKeys.has(name)));
     const revision = changes.at(-1)!.modRevision;
     this.#isTaking = true;
     await this.#target.continueAbove(revision);

@@ -64,7 +64,7 @@ export class Target {
   }
 
   async readImports(): Promise<readonly ImportedSpan[]> {
-    return this.isOld ? [] : (await this.#read<"imports">({ kind: "imports", source: this.#sourceId })).spans;
+    return (await this.#read<"imports">({ kind: "imports", source: this.#sourceId })).spans;
   }
 
   async takeInventory(revision: number): Promise<Inventory> {
