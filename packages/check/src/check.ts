@@ -1,5 +1,5 @@
 import { Budget, runInTurns, STEPS_MAX_DEFAULT } from "./budget.ts";
-import { CheckError } from "./errors.ts";
+import { CheckError, refuseOtherOptions } from "./errors.ts";
 import { type FirstBadEvent, firstBadEventOfKey } from "./first-bad-event.ts";
 import { type History, partitionByKey } from "./history.ts";
 import type { Model } from "./models/model.ts";
@@ -81,6 +81,7 @@ export function check(
   model: Model,
   options: CheckOptions = { stepsMax: STEPS_MAX_DEFAULT },
 ): CheckResult {
+  refuseOtherOptions("check", options, "stepsMax");
   const budget = new Budget(options.stepsMax);
   assertCheckable(history, model);
   const partitions = [...partitionByKey(history.operations)];

@@ -30,3 +30,13 @@ export class CheckError extends Error {
     brandClass(this, "CheckError");
   }
 }
+
+/** @throws CheckError `BAD_OPTION` if `options` has any field but `known`. */
+export function refuseOtherOptions(functionName: string, options: object, known: string): void {
+  const unknown = Object.keys(options).find((name) => name !== known);
+  if (unknown !== undefined)
+    throw new CheckError(
+      "BAD_OPTION",
+      `${functionName}: the option "${unknown}" is unknown. Its only option is ${known}.`,
+    );
+}

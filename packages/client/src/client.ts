@@ -22,11 +22,11 @@ import type { ReplicaReport } from "./connections/replica-report.ts";
  * Creates a client. It connects when it is first used. Throws `BAD_OPTION` if `endpoints` is empty.
  */
 export function createClient(options: ClientOptions): Client {
+  argument.checkArguments("createClient", CREATE_CLIENT_ARGUMENTS, arguments);
   return createHostedClient(options, {});
 }
 
 export function createHostedClient(options: ClientOptions, host: ClientHost): Client {
-  argument.checkArguments("createClient", CREATE_CLIENT_ARGUMENTS, [options]);
   if (options.endpoints.length === 0) {
     throw new QuorateError(
       "BAD_OPTION",

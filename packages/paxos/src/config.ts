@@ -109,3 +109,15 @@ export const ENGINE_DEFAULTS: Omit<EngineConfig, "self" | "incarnation" | "life"
     readsMax: 65_536,
   },
 };
+
+/** @throws RangeError with the code `BAD_OPTION` for a field that the engine would ignore. */
+export function refuseUnknownSettings(config: EngineConfig): void {
+  const refuseOthers = (given: object, known: readonly string[]): void => {
+    const unknown = Object.keys(given).find((name) => !known.includes(name));
+    if (unknown === undefined) return;
+    const message = `createEngine: the setting "${unknown}" is unknown. Known are ${known.join(", ")}.`;
+    throw Object.assign(new RangeError(message), { code: "BAD_OPTION" });
+  };
+  refuseOthers(config, ["self", "incarnation", "life", "seed", "isPresumedMember", ...Object.keys(ENGINE_DEFAULTS)]);
+  refuseOthers(config.limits, Object.keys(ENGINE_DEFAULTS.limits));
+}

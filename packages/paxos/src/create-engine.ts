@@ -1,7 +1,7 @@
 import type { Ballot } from "./ballot.ts";
 import { CatchUp } from "./learner/catch-up.ts";
 import { copyOf, fingerprintOf } from "./copy.ts";
-import type { EngineConfig } from "./config.ts";
+import { type EngineConfig, refuseUnknownSettings } from "./config.ts";
 import { Core } from "./core.ts";
 import { Election } from "./election/election.ts";
 import type { Engine, MemberChangeOptions, OrderOptions, ProposeResult, Refusal, RemainingInputs } from "./engine.ts";
@@ -30,6 +30,7 @@ import type { KnownMembers, Takeover } from "./standby/takeover.ts";
  * state is impossible for this node.
  */
 export function createEngine(config: EngineConfig, durable: DurableState): Engine {
+  refuseUnknownSettings(config);
   return new PaxosEngine(config, durable);
 }
 

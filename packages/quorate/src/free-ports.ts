@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
 
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 
 /**
  * Below the ports that systems give to connections and to `listen(0)`, and those of Kubernetes' services. So nobody gets
@@ -26,6 +26,7 @@ let untried: number[] = [];
  * ```
  */
 export async function freePorts(count: number): Promise<number[]> {
+  argument.checkArguments("freePorts", { count: argument.wholeNumber(0) }, arguments);
   const ports = new Set<number>();
   for (let attempts = 0; ports.size < count; attempts++) {
     if (attempts === 2 * PORT_COUNT)

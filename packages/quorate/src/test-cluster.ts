@@ -49,7 +49,7 @@ export interface TestCluster extends AsyncClosable {
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   refuseNodeInSimulation("startTestCluster");
-  argument.checkArguments("startTestCluster", START_TEST_CLUSTER_ARGUMENTS, [options]);
+  argument.checkArguments("startTestCluster", START_TEST_CLUSTER_ARGUMENTS, arguments);
   const nodes = Array.from({ length: options.nodes ?? 3 }, (_, index) => index + 1);
   const { data, cluster: name = "test", limits = {}, machines = [], groups = 4 } = options;
   const folder = data ?? (await mkdtemp(join(options.folder ?? tmpdir(), "quorate-test-")));

@@ -57,7 +57,7 @@ export function watchQuery<Query, Answer, const Sent extends Uninferred<Query>>(
   query: Sent,
   options?: CallOptions,
 ): AsyncIterable<Sent extends Replying<Query> ? ReplyTo<Query, Sent, Answer> : Answer> {
-  argument.checkArguments("watchQuery", ARGUMENTS, [target, query, options]);
+  argument.checkArguments("watchQuery", ARGUMENTS, arguments);
   return (target as WatchesQueries)[WATCH_QUERY]!(query ?? null, options) as AsyncIterable<never>;
 }
 

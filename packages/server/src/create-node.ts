@@ -81,7 +81,7 @@ export interface EmbeddedNode extends Quorate {
  */
 export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   refuseNodeInSimulation("createNode");
-  argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, [options]);
+  argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, arguments);
   // A return takes up to three starts: one marks the folder, one gets the invitation, and one sets the data aside.
   for (let count = 1; ; count++) {
     try {

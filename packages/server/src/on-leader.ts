@@ -51,7 +51,7 @@ export function trackLeadership(
 export function onLeader(node: { readonly replica: Replica }, work: (signal: AbortSignal) => unknown): () => void {
   const isNode = (): string =>
     leaderships.has(node?.replica) ? "" : "the result of createNode, from the same release of Quorate";
-  argument.checkArguments("onLeader", { node: isNode, work: argument.callback }, [node, work]);
+  argument.checkArguments("onLeader", { node: isNode, work: argument.callback }, arguments);
   const { leads, listeners, report } = leaderships.get(node.replica)!;
   let term: AbortController | null = null;
   const update = (): void => {

@@ -1,5 +1,5 @@
 import { assertCheckable } from "../check.ts";
-import { CheckError } from "../errors.ts";
+import { CheckError, refuseOtherOptions } from "../errors.ts";
 import type { History } from "../history.ts";
 import { kv } from "../models/kv.ts";
 import { modelByName } from "../models/model-by-name.ts";
@@ -41,6 +41,7 @@ export interface ReadHistoryOptions {
  *   history, or if no model is named and the functions do not determine one.
  */
 export function readHistory(text: string, options: ReadHistoryOptions = { model: "" }): ReadHistory {
+  refuseOtherOptions("readHistory", options, "model");
   const { format, history } = readAnyFormat(text);
   const model = modelFor(format, options.model === "" ? chooseModel(history) : options.model);
   assertCheckable(history, model);

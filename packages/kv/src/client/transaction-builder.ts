@@ -236,7 +236,7 @@ export class TransactionBuilder {
    * all. A transaction that only reads, without nested transactions, has no such limit.
    */
   async commit(options: CallOptions = {}): Promise<TransactionResult> {
-    argument.checkArguments("transaction.commit", BUILDER_ARGUMENTS.commit, [options]);
+    argument.checkArguments("transaction.commit", BUILDER_ARGUMENTS.commit, arguments);
     return this.#send(createTransaction(this.#when, this.#do, this.#otherwise), options);
   }
 

@@ -1,4 +1,4 @@
-import { brandClass } from "@quorate/base";
+import { argument, brandClass } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "./disk.ts";
 import { diskFailed, diskFull, folderInUse, unreadable } from "./disk-errors.ts";
 import { canHit, type DiskFault, type DiskOperation, errorOf, IO_ERROR } from "./disk-fault.ts";
@@ -49,6 +49,15 @@ interface DirectoryChange {
   readonly apply: () => void;
 }
 
+const { anything, callback, knownFields, optional } = argument;
+const ARGUMENTS = {
+  options: knownFields({
+    runLater: callback,
+    fault: optional(callback),
+    onSynced: optional(callback),
+    bytesMax: anything,
+  }),
+};
 const DO_NOTHING = (): void => undefined;
 const NO_FAULT = (): DiskFault | null => null;
 
@@ -81,6 +90,7 @@ export class MemoryDisk implements Disk {
   #processNumber = 1;
 
   constructor(options: MemoryDiskOptions) {
+    argument.checkArguments("MemoryDisk", ARGUMENTS, arguments);
     this.#runLater = options.runLater;
     this.onSynced = options.onSynced ?? DO_NOTHING;
     this.fault = options.fault ?? NO_FAULT;

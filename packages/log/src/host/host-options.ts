@@ -1,4 +1,4 @@
-import { type Clock, LIMIT_TABLE, QuorateError, usableLimits } from "@quorate/base";
+import { argument, type Clock, LIMIT_TABLE, QuorateError, usableLimits } from "@quorate/base";
 import type { Composite, MachineHistory } from "@quorate/machine";
 import { type EngineConfig, MAJORITY, type Members, NODE_MAX, type Sender } from "@quorate/paxos";
 import type { Disk } from "../disk/disk.ts";
@@ -193,9 +193,55 @@ export interface ReplicaOptions {
  * quorums.
  */
 export function initialMembers(nodes: readonly number[], leaseMs: number = 0): Members {
+  argument.checkArguments(
+    "initialMembers",
+    { nodes: listOf(anything), leaseMs: optional(argument.duration) },
+    arguments,
+  );
   const voters = [...nodes].sort((left, right) => left - right).map((node) => ({ node, incarnation: 0, zone: 0 }));
   return { voters, nonVoters: [], quorum: MAJORITY, leaseMs };
 }
+
+const { anything, callback, fields, flag, knownFields, listOf, optional } = argument;
+const optionalCallback = optional(callback);
+/** A node passes one object with the limits of all its parts. */
+const LIMITS_RULE = knownFields(
+  Object.fromEntries(Object.values(LIMIT_TABLE).flatMap((rows) => Object.keys(rows).map((name) => [name, anything]))),
+);
+
+/** `checkOptions` checks the values that are `anything` here. */
+const HOST_RULES: { readonly [Name in keyof Required<HostOptions>]: argument.ArgumentRule } = {
+  cluster: argument.text(),
+  id: anything,
+  initialNodes: listOf(anything),
+  join: flag,
+  autoRejoin: optional(flag),
+  disk: fields({}),
+  diskBudgetBytes: anything,
+  transport: fields({}),
+  clock: fields({}),
+  seed: anything,
+  limits: LIMITS_RULE,
+  walLimits: LIMITS_RULE,
+  snapshotLimits: LIMITS_RULE,
+  protocol: fields({}),
+  onRelay: optionalCallback,
+  onUnknownGroup: optionalCallback,
+  isMemoryFull: optionalCallback,
+  memoryShortage: optionalCallback,
+  mayRegainVotes: optionalCallback,
+  isStopping: optionalCallback,
+  onHistoryTooLong: optionalCallback,
+  dataBytesMax: optionalCallback,
+  onHistoryTooLarge: optionalCallback,
+  onEntryNeeded: optionalCallback,
+  onReplayUnchecked: optionalCallback,
+  blockReadsMax: anything,
+  openRowFilesMax: anything,
+  nodeJs: optional(argument.text()),
+  onFailed: callback,
+};
+export const HOST_ARGUMENTS: argument.Signature = { options: knownFields(HOST_RULES) };
 
 /**
  * Checks the options, and returns them with the limits that count.

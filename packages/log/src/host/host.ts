@@ -19,7 +19,7 @@
  *   stop only its replica (`stopsOnlyGroup`).
  * - A host that fails with an open WAL keeps its claim on the folder until it is closed: writes may be in flight.
  */
-import { type Clock, QuorateError } from "@quorate/base";
+import { argument, type Clock, QuorateError } from "@quorate/base";
 import type { Composite } from "@quorate/machine";
 import { InvariantError, must, type Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
@@ -39,7 +39,7 @@ import type { Announcement, OldCopy, Relay } from "../transport/transport.ts";
 import { DataFolder, type OpenedFolder } from "./data-folder.ts";
 import { calmHeartbeatMsOf } from "./heard-process.ts";
 import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";
-import { checkOptions, type HostOptions, type ReplicaOptions } from "./host-options.ts";
+import { checkOptions, HOST_ARGUMENTS, type HostOptions, type ReplicaOptions } from "./host-options.ts";
 import type { DiskUse, Host, HostStatus, StoredGroup } from "./host-interface.ts";
 import { afterIdentityWrites, clusterIdOf, writeIdentityInOrder } from "./identity.ts";
 import { InvitationWait } from "./invitation.ts";
@@ -74,6 +74,7 @@ import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
  * @throws QuorateError `BAD_OPTION` for an invalid name, id, seed, limit or combination of limits.
  */
 export function createHost(options: HostOptions): Host {
+  argument.checkArguments("createHost", HOST_ARGUMENTS, arguments);
   const host = new RunningHost(checkOptions(options));
   host.start();
   return host;

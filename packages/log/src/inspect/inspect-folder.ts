@@ -1,4 +1,4 @@
-import { codeEntry, QuorateError } from "@quorate/base";
+import { argument, codeEntry, QuorateError } from "@quorate/base";
 import { ENGINE_DEFAULTS, slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
@@ -34,6 +34,8 @@ const OPEN_SLOTS_MAX = slotsAheadMax(ENGINE_DEFAULTS.limits);
  * the folder of a node; `LOG_FAILED` if a file cannot be read.
  */
 export function inspectFolder(disk: Disk, onUnit: (report: UnitReport) => void, done: Done<FolderReport>): void {
+  const { callback, fields } = argument;
+  argument.checkArguments("inspectFolder", { disk: fields({}), onUnit: callback, done: callback }, arguments);
   new Inspection(asReadOnly(disk), onUnit, done).run();
 }
 

@@ -2,7 +2,7 @@ import { openSync, readSync } from "node:fs";
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
 import timers from "node:timers";
-import { type Clock, createAfter } from "@quorate/base";
+import { argument, type Clock, createAfter } from "@quorate/base";
 
 // This module stores the original functions when it is loaded. So fake timers and a mocked `Date`
 // in users' tests do not stop the clock of a real cluster. The timers come from `node:timers`,
@@ -56,6 +56,7 @@ function refuseInSimulation(): void {
  * is cancelled, unless it is a background timer.
  */
 export function createNodeClock(): Clock {
+  argument.checkArguments("createNodeClock", {}, arguments);
   return {
     nowMs() {
       refuseInSimulation();

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { diskFailed, diskFull } from "../disk/disk-errors.ts";
 import { writeThenSync } from "../disk/write-then-sync.ts";
@@ -31,6 +31,7 @@ const FILL_SYNC_BYTES = 8 * FILL_BYTES;
  * is none.
  */
 export function createNodeDisk(folder: string, reserve: DescriptorReserve = NO_RESERVE): Disk {
+  argument.checkArguments("createNodeDisk", { folder: argument.text(1), reserve: argument.anything }, arguments);
   return new NodeDisk(folder, reserve);
 }
 

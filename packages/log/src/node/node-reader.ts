@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { diskFailed, folderInUse } from "../disk/disk-errors.ts";
 import { toDiskError } from "./errno.ts";
@@ -15,6 +15,7 @@ import { readAll } from "./write-all.ts";
  * or if a running process holds it (`FOLDER_IN_USE`).
  */
 export function createReadOnlyNodeDisk(folder: string): Disk {
+  argument.checkArguments("createReadOnlyNodeDisk", { folder: argument.text(1) }, arguments);
   const fullPathOf = (path: string): string => join(folder, path);
   return {
     claim(done) {

@@ -1,3 +1,4 @@
+import { argument } from "@quorate/base";
 import type { Entry, Sender } from "@quorate/paxos";
 import type { Announcement, PeerMessage, Transport } from "./transport.ts";
 
@@ -264,5 +265,6 @@ function linkNumberOf(from: number, to: number): number {
  * or reorders frames. It drops a frame only if the link is cut or the receiver is not running.
  */
 export function memoryNetwork(schedule: FrameSchedule): MemoryNetwork {
+  argument.checkArguments("memoryNetwork", { schedule: argument.callback }, arguments);
   return new Network(schedule);
 }

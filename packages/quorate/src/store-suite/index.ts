@@ -36,7 +36,7 @@ export interface StoreSuiteOptions<Command, Store> {
 
 const ARGUMENTS = {
   create: argument.callback,
-  options: argument.exactOptions({
+  options: argument.options({
     command: argument.callback,
     read: argument.callback,
     seed: argument.wholeNumber(0),
@@ -83,7 +83,7 @@ export function storeSuite<Command, Store extends ReplicatedStore<Command> = Rep
   create: (folder: string) => Store | Promise<Store>,
   options: StoreSuiteOptions<Command, Store>,
 ): readonly StoreCheck[] {
-  argument.checkArguments("storeSuite", ARGUMENTS, [create, options]);
+  argument.checkArguments("storeSuite", ARGUMENTS, arguments);
   argument.checkArguments("storeSuite", { options: argument.fields({ command: argument.callback }) }, [options]);
   const { seed = 1, runs = 4, steps = 30 } = options;
   const source = {
