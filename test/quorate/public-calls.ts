@@ -41,7 +41,7 @@ const ROOM = { name: "seats", state: { owner: "" }, methods: {} };
 const TABLE = { name: "notes", record: quorate.typed(), key: "id", indexes: { byTag: ["tag"] } };
 const QUEUE = { name: "mails", job: quorate.typed() };
 const ACTOR = { name: "cart", initial: 0, handle: () => [0, 0] };
-const STORE = { open: () => null, apply: () => [], close: run };
+const STORE = { open: () => null, apply: () => [], save: run, load: run, close: run };
 
 export const sum = quorate.fromReducer(REDUCER);
 export const sums = quorate.keyed(quorate.fromReducer({ ...REDUCER, name: "sums" }));
@@ -104,6 +104,7 @@ function mainCalls(node): Calls {
     onLeader: [node, run],
     oncePer: [q, "report", 60_000, run, options()],
     queue: [fields(QUEUE)],
+    range: [fields({ gt: 1 })],
     rateLimiter: [q, "api", fields({ limit: 1, periodMs: 1_000 })],
     registers: [fields({ name: "r", stores: [q] })],
     restoreSnapshot: [fields({ file: NEVER_CREATED, data: NEVER_CREATED, nodes: [1] })],
@@ -160,7 +161,7 @@ export function entryCalls(node): Readonly<Record<string, Calls>> {
       storeSuite: [run, fields({ command: run })],
     },
     "quorate/sim": {
-      simulate: [fields({ clients: [run] })],
+      simulate: [options({ clients: [run] })],
       startPostgres: [options()],
       startRedis: [options()],
       readRepro: [NEVER_CREATED],
@@ -185,8 +186,7 @@ export function entryCalls(node): Readonly<Record<string, Calls>> {
 }
 
 /** The objects that a program gets from those exports, each with the calls of its methods. */
-export async function handles(node, q): Promise<Readonly<Record<string, readonly [object, Calls]>>> {
-  const held = await q.lock.acquire("held");
+export function handles(node, q): Readonly<Record<string, readonly [object, Calls]>> {
   const tenant = q.table(notes).at("main");
   const WAITS = [options()];
   const QUERY = { page: [options()], count: [], watch: [options()] };
@@ -208,7 +208,7 @@ export async function handles(node, q): Promise<Readonly<Record<string, readonly
         session: COMPARISON,
         absent: ["a"],
         present: ["a"],
-        lockHeld: [held],
+        lockHeld: ["a", 1],
         sessionLives: [1],
       },
     ],
@@ -246,7 +246,10 @@ export async function handles(node, q): Promise<Readonly<Record<string, readonly
     ],
     "q.kv": [q.kv, { ...KEY_CALLS, compact: [1, options()], status: WAITS }],
     "q.kv.transaction()": [q.kv.transaction(), BUILDER],
-    "q.keyspace()": [q.keyspace("shop"), { ...KEY_CALLS, location: ["a", options()] }],
+    "q.keyspace()": [
+      q.keyspace("shop"),
+      { ...KEY_CALLS, location: ["a", options()], ...without("it always fails", "compact status") },
+    ],
     "q.tenants()": [q.tenants("shop"), { at: ["ann"], list: WAITS }],
     "q.lock": [
       q.lock,

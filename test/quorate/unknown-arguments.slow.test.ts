@@ -2,8 +2,7 @@
  * Gives each public function a surplus argument, an unknown option, and `undefined` for each argument. The functions
  * come from the exports and the handles, so a new one fails this test until it has a row.
  *
- * A function checks its surplus argument last. So each call here has one: nothing runs, and the error says which
- * check has refused the call.
+ * Each call is refused, so none has an effect. An optional argument is tried beside a surplus one.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -18,7 +17,7 @@ import { createEngine, emptyDurableState, ENGINE_DEFAULTS } from "quorate/paxos"
 import { ROOT } from "../runner/find.ts";
 import { type Calls, entryCalls, handles, Marked, sum, sums } from "./public-calls.ts";
 
-const SURPLUS = /cannot obey a further argument/u;
+const SURPLUS = /cannot obey a further argument|takes one argument|takes its options before/u;
 const folder = mkdtempSync(join(tmpdir(), "quorate-arguments-"));
 let node, q;
 
@@ -52,9 +51,8 @@ function listFunctions(target: object): string[] {
 
 /** Returns the message of the `BAD_OPTION` that a call gets, or what has happened instead. */
 async function findRefusal(target: object, name: string, values: readonly unknown[]): Promise<string> {
-  const all = [...values, { size: 3 }];
   try {
-    const result = /^[A-Z]/u.test(name) ? new target[name](...all) : await target[name](...all);
+    const result = /^[A-Z]/u.test(name) ? new target[name](...values) : await target[name](...values);
     await result?.[Symbol.asyncIterator]?.().next();
     return "NO REFUSAL";
   } catch (error) {
@@ -71,23 +69,19 @@ async function findFaults(owner: string, target: object, calls: Calls): Promise<
     if (!Array.isArray(row)) continue;
     const marked = row.map((each) => (each instanceof Marked ? each : new Marked(each, false, false)));
     const values = marked.map(({ value }) => value);
-    const expect = async (what: string, given: unknown[], isRight: (message: string) => boolean): Promise<boolean> => {
+    const expect = async (what: string, given: unknown[], words: RegExp): Promise<void> => {
       const message = await findRefusal(target, name, given);
-      const hasPassed = !message.startsWith("NO REFUSAL") && isRight(message);
-      if (!hasPassed) faults.push(`${owner}.${name} with ${what}: ${message}`);
-      return hasPassed;
+      if (message.startsWith("NO REFUSAL") || !words.test(message))
+        faults.push(`${owner}.${name} with ${what}: ${message}`);
     };
-    if (!(await expect("a surplus argument", values, (message) => SURPLUS.test(message)))) continue;
+    const surplus = { size: 3 };
+    await expect("a surplus argument", [...values, surplus], SURPLUS);
     for (const [index, { value, isOptional, hasOptions }] of marked.entries()) {
-      await expect(
-        `undefined at ${index}`,
-        values.with(index, undefined),
-        (message) => SURPLUS.test(message) === isOptional,
-      );
+      const lacking = values.with(index, undefined);
+      if (isOptional) await expect(`undefined at ${index}`, [...lacking, surplus], SURPLUS);
+      else await expect(`undefined at ${index}`, lacking, /./u);
       if (hasOptions)
-        await expect(`an unknown option at ${index}`, values.with(index, { ...value, colour: "red" }), (message) =>
-          message.includes('"colour"'),
-        );
+        await expect(`an unknown option at ${index}`, values.with(index, { ...value, colour: "red" }), /"colour"/u);
     }
   }
   return faults;
@@ -106,7 +100,7 @@ test("each exported function refuses what it cannot obey", async () => {
 
 test("each method of a handle refuses what it cannot obey", async () => {
   const faults: string[] = [];
-  for (const [owner, [handle, calls]] of Object.entries(await handles(node, q)))
+  for (const [owner, [handle, calls]] of Object.entries(handles(node, q)))
     faults.push(...(await findFaults(owner, handle, calls)));
   assert.deepEqual(faults, []);
 });

@@ -151,6 +151,8 @@ export function knownFields(rules: Signature): ArgumentRule {
     const given = value as Readonly<Record<string, unknown>>;
     for (const name in given) {
       if (known.has(name) || given[name] === undefined) continue;
+      if (name === "idempotencyKey")
+        return `an object without "idempotencyKey", which this call cannot obey. ${USE_TRANSACT}`;
       const meant = nearestName(name, names);
       if (meant !== undefined && given[meant] === undefined)
         return `an object with "${meant}" in place of ${show(name)}`;
@@ -206,18 +208,32 @@ export function checkArguments(functionName: string, signature: Signature, value
     const message = `${functionName}: ${name} must be ${expected}. Given: ${show(value)}. Nothing was sent.`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, { argument: name }, null, cause);
   }
-  for (; index < values.length; index++)
-    if (values[index] !== undefined) throw surplusError(functionName, signature, index, values[index]);
+  if (values.length > index) refuseSurplus(functionName, Object.keys(signature), values);
+}
+
+/**
+ * For a function whose arguments another one checks.
+ *
+ * @throws QuorateError `BAD_OPTION` if `values` has more than the `parameters`.
+ */
+export function refuseSurplus(functionName: string, parameters: readonly string[], values: ArrayLike<unknown>): void {
+  for (let index = parameters.length; index < values.length; index++)
+    if (values[index] !== undefined) throw surplusError(functionName, parameters, index, values[index]);
 }
 
 /** The message shows no value, because it may be a token. */
-function surplusError(functionName: string, signature: Signature, index: number, surplus: unknown): QuorateError {
+function surplusError(
+  functionName: string,
+  parameters: readonly string[],
+  index: number,
+  surplus: unknown,
+): QuorateError {
   const isObject =
     typeof surplus === "object" && surplus !== null && Object.getPrototypeOf(surplus) === Object.prototype;
   const given = isObject ? `{ ${Object.keys(surplus).join(", ")} }` : `of the type ${typeof surplus}`;
   const message =
-    `${functionName}(${Object.keys(signature).join(", ")}) cannot obey a further argument (${given}). ` +
-    "Leave it out. If a listener or map passes it, wrap the call in an arrow function. Nothing was sent.";
+    `${functionName}(${parameters.join(", ")}) cannot obey a further argument (${given}). ` +
+    `${isObject && "idempotencyKey" in surplus ? USE_TRANSACT : LEAVE_OUT}. Nothing was sent.`;
   return new QuorateError("BAD_OPTION", "not-applied", message, { argument: index + 1 });
 }
 
@@ -262,6 +278,8 @@ const NO_OPTIONS = /* @__PURE__ */ new Set([
   "[object Promise]",
   "[object Set]",
 ]);
+const USE_TRANSACT = "Remove it, or make the change within q.transact(run, { idempotencyKey, request })";
+const LEAVE_OUT = "Leave it out. If a listener or map passes it, wrap the call in an arrow function";
 const WELL_FORMED = "a well-formed text, without half an emoji (half a surrogate pair)";
 const UNPAIRED_SURROGATE = /[\uD800-\uDFFF]/u;
 

@@ -89,9 +89,9 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
       HANDLE_ARGUMENTS,
       "throws",
     ),
-    keyspaces: (callOptions) => listKeyspaces(client, clock, callOptions),
-    actor: (definition, actorOptions) => actorClient({ client, kv: store }, definition, actorOptions),
-    close: () => client.close(),
+    keyspaces: (...values) => listKeyspaces(client, clock, ...values),
+    actor: (...values) => actorClient({ client, kv: store }, ...values),
+    close: (...values) => client.close(...values),
     [Symbol.asyncDispose]: () => client.close(),
   };
   return quorate;

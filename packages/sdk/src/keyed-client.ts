@@ -26,7 +26,14 @@ import {
 } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { withLargeAnswers } from "./large-rooms.ts";
-import { type MachineClient, machineClient, prepare, type RequestArguments } from "./machine-client.ts";
+import {
+  DEFINITION_RULE,
+  machineClient,
+  type MachineClient,
+  prepare,
+  READ_PARAMETERS,
+  type RequestArguments,
+} from "./machine-client.ts";
 import { type Listing, listRooms } from "./room-pages.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 import { misuse } from "./transactions/arguments.ts";
@@ -135,6 +142,7 @@ export function keyedClient<State, Command, Result, Query, Answer>(
   client: Pick<Client, "groups">,
   definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
 ): KeyedClientOf<State, Command, Result, Query, Answer> {
+  argument.checkArguments("keyedClient", { client: argument.fields({}), definition: DEFINITION_RULE }, arguments);
   return anyRoomsClient(client, definition);
 }
 
@@ -147,8 +155,12 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
   const endsWithClient = reducer?.sessionEnded !== undefined;
   const typedClient = (caller: Caller): MachineClient<Shape> => machineClient(caller, withAllQueries(definition));
   type Shape = FullKeyedShape<State, Command, Result, Query, Answer>;
-  async function* list(method: "keys" | "entries", given: KeysOptions = {}): ReturnType<typeof listRooms> {
-    argument.checkArguments(method, LIST_ARGUMENTS[method], [given]);
+  async function* list(
+    method: "keys" | "entries",
+    values: readonly [options?: KeysOptions | undefined],
+  ): ReturnType<typeof listRooms> {
+    argument.checkArguments(method, LIST_ARGUMENTS[method], values);
+    const [given = {}] = values;
     const { prefix = "", after = "", query } = given as KeysOptions & { readonly query?: Query };
     const options = readOptionsOf(given);
     const router = routerOf({ groups });
@@ -172,8 +184,9 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
           plan: (command) => planCall(definition, key, command),
           view: (scope) => viewRoom(definition, key, reader, scope),
         },
-        call: (command, options) => (forCalls ??= typedClient(caller)).call([key, command], options),
+        call: (command, ...rest) => (forCalls ??= typedClient(caller)).call([key, command], ...rest),
         async read(...request: [query?: Query, options?: ReadOptions]) {
+          argument.refuseSurplus("read", READ_PARAMETERS, request);
           const [query = null, options = {}] = request;
           const reply = await (forReads ??= typedClient(reader())).read(
             { kind: "ask", key, query: query as Query },
@@ -182,18 +195,18 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
           if (reply.kind !== "ask") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
           return reply.answer;
         },
-        watch: (options = {}) => (forCalls ??= typedClient(caller)).watch(key, options),
+        watch: (...values) => (forCalls ??= typedClient(caller)).watch(key, ...values),
         [WATCH_QUERY]: (query, options) => watchRoomQuery(caller, definition, key, query as Query, options),
-        location: (options) => groups.locate(name, key, options),
+        location: (...values) => groups.locate(name, key, ...values),
       };
       return handle;
     },
-    async *keys(options = {}) {
-      for await (const [key] of list("keys", options)) yield key;
+    async *keys(...values) {
+      for await (const [key] of list("keys", values)) yield key;
     },
-    entries: (options?: KeysOptions) => list("entries", options) as AsyncIterable<[string, never]>,
+    entries: (...values: [options?: KeysOptions]) => list("entries", values) as AsyncIterable<[string, never]>,
     watchAll(options = {}) {
-      argument.checkArguments("watchAll", WATCH_ALL_ARGUMENTS, [options]);
+      argument.checkArguments("watchAll", WATCH_ALL_ARGUMENTS, arguments);
       return new GroupsWatch(routerOf({ groups }), name, options);
     },
   };
@@ -245,8 +258,10 @@ function viewRoom<State, Command, Result, Query, Answer>(
     return { value: reply.answer, checks: [{ span: spanOfRoom(key), keys: reply.isStored ? 1 : 0, revision }] };
   };
   return {
-    read: (query: Query | null = null) =>
-      scope.read(name, spanOfRoom(key), (options) => peek(query as Query, options)) as Promise<never>,
+    read(query: Query | null = null) {
+      argument.refuseSurplus("read", ["query"], arguments);
+      return scope.read(name, spanOfRoom(key), (options) => peek(query as Query, options)) as Promise<never>;
+    },
     call(command, options?: unknown) {
       if (options !== undefined)
         throw misuse("transact: call takes no options. Read first, or let the reducer refuse.");

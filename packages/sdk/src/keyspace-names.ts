@@ -17,8 +17,13 @@ const FINAL: ReadonlySet<Code> = new Set<Code>([
 ]);
 
 /** Implements `Quorate.keyspaces`. */
-export async function listKeyspaces(client: Client, clock: Clock, options: CallOptions = {}): Promise<string[]> {
-  argument.checkArguments("keyspaces", ARGUMENTS, [options]);
+export async function listKeyspaces(
+  client: Client,
+  clock: Clock,
+  ...values: [options?: CallOptions | undefined]
+): Promise<string[]> {
+  argument.checkArguments("keyspaces", ARGUMENTS, values);
+  const [options = {}] = values;
   const names = new Set<string>();
   for await (const name of listNames(client, clock, "", options)) names.add(name);
   return [...names].sort();

@@ -1,4 +1,4 @@
-import { describeThrown, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import { argument, describeThrown, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import {
   type Caller,
   type CallOptions,
@@ -12,6 +12,14 @@ import {
 } from "@quorate/machine";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
 
+/** Accepts what `fromReducer` and `keyed` return, and a hand-written definition. */
+export const DEFINITION_RULE: argument.ArgumentRule = argument.fields({
+  name: argument.text(1),
+  codecs: argument.fields({}),
+});
+const CLIENT_ARGUMENTS = { caller: argument.fields({}), definition: DEFINITION_RULE };
+const CALL_PARAMETERS: readonly string[] = ["command", "options"];
+export const READ_PARAMETERS: readonly string[] = ["query", "options"];
 /** The advice for a machine that is not keyed, and so cannot join a transaction. */
 const REMEMBER_IDS =
   "Send the key in the command, and let the machine remember the ids of requests in its state. " +
@@ -66,10 +74,12 @@ export type MachineClientOf<S extends Shape> = IfReplying<
 
 /** Creates a typed client of the state machine that `definition` defines. */
 export function machineClient<S extends Shape>(caller: Caller, definition: MachineDefinition<S>): MachineClientOf<S> {
+  argument.checkArguments("machineClient", CLIENT_ARGUMENTS, arguments);
   const { name, codecs } = definition;
   const isKeyed = definition.positions !== undefined;
   const client: MachineClient<S> & WatchesQueries = {
     async call(command: S["command"], options?: CallOptions) {
+      argument.refuseSurplus("call", CALL_PARAMETERS, arguments);
       refuseIdempotencyKey("call", options, isKeyed ? undefined : REMEMBER_IDS);
       const bytes = prepare(name, "command", () => codecs.command.encode(command));
       const reply = await caller.call(
@@ -80,6 +90,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
       return codecs.result.decode(reply.bytes);
     },
     async read(query: S["query"] = null, options: ReadOptions = {}) {
+      argument.refuseSurplus("read", READ_PARAMETERS, arguments);
       const reply = await caller.read(
         name,
         prepare(name, "query", () => codecs.query.encode(query)),
@@ -88,6 +99,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
       return codecs.answer.decode(reply.bytes);
     },
     async *watch(request = null, options = {}) {
+      argument.refuseSurplus("watch", ["request", "options"], arguments);
       const requestAfter = typeof request === "function" ? (request as WatchRequest<S>) : (): unknown => request;
       const encodeRequest = (afterRevision: number): Uint8Array =>
         prepare(name, "watch", () => codecs.watch.encode(requestAfter(afterRevision)));

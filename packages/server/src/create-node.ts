@@ -113,7 +113,7 @@ async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
     status: () => parts.status(replica),
     members: parts.createMembers(quorate),
     ready: () => parts.ready(),
-    local: (machine, callOptions) => openLocalState(parts.localNode(replica), machine, callOptions),
+    local: (...values) => openLocalState(parts.localNode(replica), ...values),
     cutOff: (isCutOff) => parts.cutOff(isCutOff),
     close,
     [Symbol.asyncDispose]: close,

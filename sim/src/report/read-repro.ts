@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { brandClass } from "@quorate/base";
+import { argument, brandClass } from "@quorate/base";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS } from "../facts/fault.ts";
 import { isKnownLimit } from "../facts/low-limits.ts";
@@ -54,6 +54,7 @@ type Json = Readonly<Record<string, unknown>>;
  * @throws an error whose `code` is `UNREADABLE` if the file cannot be read, or `BAD_REPRO` if a field is invalid.
  */
 export function readRepro(file: string): Repro {
+  argument.checkArguments("readRepro", { file: argument.text(1) }, arguments);
   let text: string;
   try {
     text = readFileSync(file, "utf8");

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 import { tracePage } from "./page/trace-page.ts";
 import { type Repro, writeRepro } from "./repro.ts";
 import { traceText } from "./trace/trace-text.ts";
@@ -21,6 +21,7 @@ export interface Failure extends Repro {
  * @returns the paths of the files, in this order.
  */
 export function writeFailure(folder: string, failure: Failure | { readonly text: string }): readonly string[] {
+  argument.checkArguments("writeFailure", { folder: argument.text(1), failure: argument.fields({}) }, arguments);
   if (!("trace" in failure))
     throw new QuorateError(
       "BAD_OPTION",

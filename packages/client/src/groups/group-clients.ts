@@ -67,7 +67,7 @@ export class GroupClients implements GroupCallers {
   }
 
   callerOf(machine: string, key: string, options?: { readonly endsWithClient?: boolean }): Caller {
-    argument.checkArguments("callerOf", GROUPS_ARGUMENTS.callerOf, [machine, key, options]);
+    argument.checkArguments("callerOf", GROUPS_ARGUMENTS.callerOf, arguments);
     const { endsWithClient = false } = options ?? {};
     return new KeyCaller({
       router: this.router,
@@ -79,7 +79,7 @@ export class GroupClients implements GroupCallers {
   }
 
   async callersOf(machine: string, options?: CallOptions): Promise<readonly Caller[]> {
-    argument.checkArguments("callersOf", GROUPS_ARGUMENTS.callersOf, [machine, options]);
+    argument.checkArguments("callersOf", GROUPS_ARGUMENTS.callersOf, arguments);
     this.#requireOpen(machine);
     const owners = new Set((await this.router.owners(machine, ALL_KEYS, options)).map(({ group }) => group));
     return [...owners]
@@ -99,7 +99,7 @@ export class GroupClients implements GroupCallers {
   }
 
   async locate(machine: string, key: string, options?: CallOptions): Promise<KeyLocation> {
-    argument.checkArguments("locate", GROUPS_ARGUMENTS.locate, [machine, key, options]);
+    argument.checkArguments("locate", GROUPS_ARGUMENTS.locate, arguments);
     this.#requireOpen(machine);
     const { group } = await this.router.locate(machine, routingKeyOfRoom(key), options);
     return { group, leader: this.#core.endpoints.findLeader(group) };

@@ -79,7 +79,7 @@ export function tenantsClient(router: KeyspaceRouter, name: string): Tenants {
       return findKeyspace(router, name, tenant);
     },
     list(options = {}) {
-      argument.checkArguments("tenants.list", LIST_ARGUMENTS, [options]);
+      argument.checkArguments("tenants.list", LIST_ARGUMENTS, arguments);
       return router.tenantsOf(name, options);
     },
   };

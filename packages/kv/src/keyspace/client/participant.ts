@@ -151,7 +151,7 @@ function createView(
       });
     },
     async range(range, options = {}) {
-      argument.checkArguments("range", RANGE_ARGUMENTS, [range, options]);
+      argument.checkArguments("range", RANGE_ARGUMENTS, arguments);
       const keys = toKeyRange(range);
       const { limit = 0, after, descending, keysOnly = false } = options;
       const flags = encodeRangeFlags({ descending: descending ?? false, keysOnly });
