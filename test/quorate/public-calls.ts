@@ -41,7 +41,7 @@ const ROOM = { name: "seats", state: { owner: "" }, methods: {} };
 const TABLE = { name: "notes", record: quorate.typed(), key: "id", indexes: { byTag: ["tag"] } };
 const QUEUE = { name: "mails", job: quorate.typed() };
 const ACTOR = { name: "cart", initial: 0, handle: () => [0, 0] };
-const STORE = { open: () => null, apply: () => [], save: run, load: run, close: run };
+const STORE = { open: () => null, apply: () => [], setPosition: run, save: run, load: run, close: run };
 
 export const sum = quorate.fromReducer(REDUCER);
 export const sums = quorate.keyed(quorate.fromReducer({ ...REDUCER, name: "sums" }));
@@ -321,7 +321,7 @@ export function handles(node, q): Readonly<Record<string, readonly [object, Call
     "rateLimiter()": [quorate.rateLimiter(q, "api", { limit: 1, periodMs: 1_000 }), { tryAcquire: [], acquire: WAITS }],
     "q.log()": [
       q.log("sales"),
-      { append: [1, options()], read: WAITS, follow: WAITS, end: WAITS, trim: [1, options()] },
+      { append: [optional(1), options()], read: WAITS, follow: WAITS, end: WAITS, trim: [1, options()] },
     ],
     "q.actor()": [q.actor(cart), { at: ["a"] }],
     "q.actor().at()": [q.actor(cart).at("a"), { call: [optional(1), options()] }],
