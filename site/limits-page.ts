@@ -54,7 +54,7 @@ ${sectionsOf(COMMON_OPENINGS, true)}
 ## Settings for experts
 
 No guide or runbook needs these. Their ranges exclude only what cannot work: near their ends, a node may be very slow, or wait very
-long after a fault. Where a range says "counts as", the node accepts the value, but uses the stated one instead, and logs \`option-ignored\`.
+long after a fault. A node refuses a value outside the range.
 
 \`createHost\` takes all limits of replicas, the log on disk and snapshots, under the same names.
 
@@ -73,16 +73,9 @@ function sectionsOf(openings: typeof COMMON_OPENINGS, areCommon: boolean): strin
 }
 
 function rowOf(name: string, limit: Limit): string {
-  const { unit, zeroCountsAs, floor, cap, meaning } = limit;
-  const range = [
-    describeRange(limit).replaceAll(/\d{4,}/gu, (digits) => format(Number(digits), "")),
-    ...(zeroCountsAs === undefined
-      ? []
-      : [`0 counts as ${zeroCountsAs === Infinity ? "no limit" : format(zeroCountsAs, unit)}`]),
-    ...(floor === undefined ? [] : [`counts as at least ${format(floor, unit)}`]),
-    ...(cap === undefined ? [] : [`counts as at most ${format(cap, unit)}`]),
-  ];
-  return `| \`${name}\` | ${format(limit.default, unit)} | ${range.filter((part) => part !== "0 or more").join("; ")} | ${meaning} |`;
+  const { unit, meaning } = limit;
+  const range = describeRange(limit).replaceAll(/\d{4,}/gu, (digits) => format(Number(digits), ""));
+  return `| \`${name}\` | ${format(limit.default, unit)} | ${range === "0 or more" ? "" : range} | ${meaning} |`;
 }
 
 function format(value: number, unit: string): string {

@@ -30,7 +30,7 @@ const HIGHEST_FOR_THE_TEST: Limits = {
 function boundsOf(end: "lowest" | "highest", parts: readonly LimitPart[]): Limits {
   const rows = parts.flatMap((part) => Object.entries(LIMIT_TABLE[part]));
   return Object.fromEntries(
-    rows.map(([name, { floor = 0, min = floor, max = Infinity }]) => [
+    rows.map(([name, { min = 0, max = Infinity }]) => [
       name,
       end === "lowest" ? (LOWEST_FOR_THE_TEST[name] ?? min) : (HIGHEST_FOR_THE_TEST[name] ?? max),
     ]),

@@ -69,37 +69,24 @@ test("createNode refuses limits, also those that do not fit each other, before i
   assert.ok(!existsSync(options.data));
 });
 
-test("a node says which limits count as another value", async (t) => {
-  const events: NodeEvent[] = [];
-  const limits = { tickMs: 0, sealMs: 0, chunkBytes: Infinity };
-  const node = await createNode({ ...(await loneNode(t)), limits, onEvent: (event) => events.push(event) });
-  await node.close();
-  assert.deepEqual(
-    events.flatMap((event) => (event.kind === "option-ignored" ? [event.what.split(".")[0]] : [])),
-    ["limit tickMs: 0 counts as 1", "limit chunkBytes: Infinity counts as 16777216"],
-  );
+test("a node refuses a limit that it would have to replace, and names values that it takes", () => {
+  const rows = [
+    { name: "sendBytesPerSecond", given: 0, advice: /Give 1 or more/u, taken: Infinity },
+    { name: "formingMs", given: 120_000, advice: /Give 0 to 60000/u, taken: 60_000 },
+    { name: "commandBytesMax", given: 200, advice: /Give 256 or more/u, taken: 256 },
+    { name: "chunkBytes", given: 1_000.5, advice: /a whole number/u, taken: 1_001 },
+  ];
+  for (const { name, given, advice, taken } of rows) {
+    assert.throws(() => nodeLimits({ [name]: given }), { code: "BAD_OPTION", message: advice });
+    assert.equal(nodeLimits({ [name]: taken })[name], taken, name);
+  }
 });
 
-test("a node takes the odd limits with which a node of 0.3.0 worked, and warns of each", async (t) => {
-  const rows = [
-    { name: "sendBytesPerSecond", given: 0, used: Infinity },
-    { name: "formingMs", given: 120_000, used: 60_000 },
-    { name: "tickMs", given: 11_000, used: 10_000 },
-    { name: "commandBytesMax", given: 200, used: 256 },
-    { name: "readsMax", given: 0, used: 1 },
-    { name: "chunkBytes", given: 0, used: 262_144 },
-    { name: "chunkBytes", given: 1_000.5, used: 1_001 },
-    { name: "memoryBytesMax", given: 512, used: 512 },
-  ];
-  for (const { name, given, used } of rows) assert.equal(nodeLimits({ [name]: given })[name], used, name);
+test("a node warns if its memory suffices only for reads", async (t) => {
   const warnings: string[] = [];
   const onEvent = (event: NodeEvent) => void ("what" in event && warnings.push(event.what));
-  const limits = { sendBytesPerSecond: 0, memoryBytesMax: 512 };
-  await (await createNode({ ...(await loneNode(t)), limits, onEvent })).close();
-  assert.match(
-    warnings.join(),
-    /limit sendBytesPerSecond: 0 counts as Infinity.*limit memoryBytesMax: with 512 bytes/u,
-  );
+  await (await createNode({ ...(await loneNode(t)), limits: { memoryBytesMax: 512 }, onEvent })).close();
+  assert.match(warnings.join(), /limit memoryBytesMax: with 512 bytes/u);
 });
 
 test("the example of the page on limits serves, --limit takes fractions and Infinity, and refuses by name", async (t) => {

@@ -75,7 +75,7 @@ export {
   type Versions,
 } from "./command-union.ts";
 export { type Limit, LIMIT_TABLE, type LimitPart } from "./limit-table.ts";
-export { defaultLimits, describeRange, usableLimits } from "./limits.ts";
+export { checkLimits, defaultLimits, describeRange } from "./limits.ts";
 export { brandClass, sharedByCopies, sharedInRelease } from "./copies.ts";
 export { nameNodes } from "./name-nodes.ts";
 export { namedLimits } from "./named-limits.ts";

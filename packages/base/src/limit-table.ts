@@ -11,13 +11,6 @@ export interface Limit {
   /** The value must be a multiple of this. */
   readonly step?: number;
   readonly isPowerOfTwo?: true;
-  /** What 0 counts as, instead of `floor`. */
-  readonly zeroCountsAs?: number;
-  /** Whether a fraction counts as the next whole number. */
-  readonly isRoundedUp?: true;
-  /** Values below `floor` and above `cap` count as these. They are not refused, because some nodes work with them. */
-  readonly floor?: number;
-  readonly cap?: number;
   /** Set if a guide or runbook names the limit. The others are settings for experts. */
   readonly isCommon?: true;
   readonly meaning: string;
@@ -36,36 +29,36 @@ const MESSAGE_BYTES_MAX = 16 * MIB;
 export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
   log: {
     // With longer ticks, calls time out before an election begins.
-    tickMs: { default: 10, unit: "ms", floor: 1, cap: 10_000,
+    tickMs: { default: 10, unit: "ms", min: 1, max: 10_000,
       meaning: "The shortest pause between two wake-ups of a node for work that is due, such as a heartbeat or an election." },
-    formingMs: { default: 100, unit: "ms", cap: 60_000,
+    formingMs: { default: 100, unit: "ms", max: 60_000,
       meaning: "The interval at which a node with an empty folder contacts the others, to form or join a cluster." },
-    batchBytesMax: { default: MIB, unit: "bytes", cap: MESSAGE_BYTES_MAX,
+    batchBytesMax: { default: MIB, unit: "bytes", max: MESSAGE_BYTES_MAX,
       meaning: "The maximum total size of the commands in one batch; a larger command gets a batch of its own." },
     batchCommandsMax: { default: 4_096, unit: "commands", min: 1,
       meaning: "The maximum number of commands in one batch." },
     batchesUndecidedMax: { default: 64, unit: "batches", min: 1,
       meaning: "How many batches a leader may have proposed but not yet applied. A higher value raises throughput on high-latency links." },
     // Below that, a node cannot register in the catalog.
-    commandBytesMax: { default: 3 * MIB, unit: "bytes", floor: 256,
+    commandBytesMax: { default: 3 * MIB, unit: "bytes", min: 256,
       meaning: "The maximum size of one command, including the node's internal ones. A larger one fails with `TOO_LARGE`. If a group's nodes differ, the lowest value applies." },
     waitingBytesMax: { default: 64 * MIB, unit: "bytes", min: 1,
       meaning: "The maximum total size of a group's commands that wait for a batch; further ones get `OVERLOADED`. The limit is doubled for session renewals and for sessions without a backlog." },
     waitingCommandsMax: { default: 65_536, unit: "commands", min: 1,
       meaning: "How many of a group's commands may wait for a batch; further ones get `OVERLOADED`. The limit is doubled for session renewals and for sessions without a backlog." },
-    inboxMessagesMax: { default: 65_536, unit: "messages", floor: 1,
+    inboxMessagesMax: { default: 65_536, unit: "messages", min: 1,
       meaning: "How many messages from peers a group handles in one turn; further ones are dropped, except the rest of the entries that it has asked for." },
-    readsMax: { default: 65_536, unit: "reads", floor: 1,
+    readsMax: { default: 65_536, unit: "reads", min: 1,
       meaning: "How many reads may wait at a replica; further ones get `OVERLOADED`. While reads wait for their turn, a client that has none among them may use twice this limit. Reads that wait for reserved keys have a separate limit of the same size." },
     answerBytesPerTurn: { default: 16 * MIB, unit: "bytes", min: 1,
       meaning: "Once a node has answered reads with this many bytes in one turn, the remaining reads wait for the next turn. Its budget of work for reads, about 5 ms, usually ends the turn before that." },
-    readWaitMs: { default: 2_000, unit: "ms", floor: 1,
+    readWaitMs: { default: 2_000, unit: "ms", min: 1,
       meaning: "How long a read waits for a quorum, a reserved key or the disk; keep it above the round trip between nodes." },
     staleWaitMs: { default: 1_000, unit: "ms",
       meaning: "How long a request waits for a revision that the replica lacks, before it fails with `TOO_STALE`." },
     watchersMax: { default: 65_536, unit: "watches",
       meaning: "How many watches a replica serves; further ones get `OVERLOADED`. Waits for locks count as watches, and the node itself uses one." },
-    supplyBytesPerTurn: { default: MIB, unit: "bytes", cap: MESSAGE_BYTES_MAX,
+    supplyBytesPerTurn: { default: MIB, unit: "bytes", max: MESSAGE_BYTES_MAX,
       meaning: "The size of the entries that a lagging peer gets in one turn; a larger entry is sent alone." },
     supplyQueuedBytesMax: { default: 4 * MIB, unit: "bytes",
       meaning: "A lagging peer gets no further entries while more than this is queued for it." },
@@ -112,7 +105,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "How many unused segments are kept for reuse, besides the two spare ones." },
     unwrittenBytesMax: { default: 64 * MIB, unit: "bytes",
       meaning: "While records of more than this size wait for the disk, the node neither proposes nor accepts entries." },
-    fullRetryMs: { default: 500, unit: "ms", floor: 1,
+    fullRetryMs: { default: 500, unit: "ms", min: 1,
       meaning: "The pause before the log tries a full disk again." },
     readRetryMs: { default: 10_000, unit: "ms", isCommon: true,
       meaning: "How long a block of the log must be unreadable before a starting node treats it as damaged." },
@@ -120,13 +113,13 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "If at most this part of the oldest segment is needed, the log copies that part and frees the segment." },
   },
   snapshot: {
-    chunkBytes: { default: 256 * KIB, unit: "bytes", zeroCountsAs: 256 * KIB, isRoundedUp: true, floor: 1, cap: MESSAGE_BYTES_MAX,
+    chunkBytes: { default: 256 * KIB, unit: "bytes", min: 1, max: MESSAGE_BYTES_MAX, step: 1,
       meaning: "The size of one chunk of a snapshot, in its file and on the network." },
-    sendBytesPerSecond: { default: 64 * MIB, unit: "bytes/s", zeroCountsAs: Infinity, floor: 1,
-      meaning: "The rate at which a node sends snapshots, to all peers and backups together." },
+    sendBytesPerSecond: { default: 64 * MIB, unit: "bytes/s", min: 1,
+      meaning: "The rate at which a node sends snapshots, to all peers and backups together. `Infinity` means no limit." },
     sendQueuedBytesMax: { default: MIB, unit: "bytes",
       meaning: "A peer gets no further chunk while more than this is queued for it." },
-    retryMs: { default: 500, unit: "ms", floor: 1,
+    retryMs: { default: 500, unit: "ms", min: 1,
       meaning: "How long a receiver waits for a chunk before it repeats its request." },
     giveUpMs: { default: 5_000, unit: "ms",
       meaning: "A snapshot transfer stops after this long without progress, and resumes when the snapshot is offered again." },

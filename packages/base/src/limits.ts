@@ -7,28 +7,20 @@ export function defaultLimits<Limits>(...parts: readonly LimitPart[]): Limits {
 }
 
 /**
- * Checks the limits that `rows` has. Returns all limits, each within its floor and cap.
+ * Checks the limits that `rows` has.
  *
  * @throws QuorateError `BAD_OPTION` for a value outside its range.
  */
-export function usableLimits<Limits extends object>(rows: LimitRows, limits: Limits): Limits {
-  const usable = { ...limits } as Record<string, unknown>;
+export function checkLimits(rows: LimitRows, limits: object): void {
   for (const [name, limit] of Object.entries(rows)) {
-    if (!(name in usable)) continue;
-    const value = usable[name];
+    if (!(name in limits)) continue;
+    const value: unknown = Reflect.get(limits, name);
     if (typeof value !== "number" || !isInRange(limit, value)) {
       const given = typeof value === "string" ? `the text "${value}"` : String(value);
       const advice = `Give ${describeRange(limit)}. The default is ${limit.default} (${limit.unit})`;
       throw new QuorateError("BAD_OPTION", "not-applied", `limit ${name}: no node can work with ${given}. ${advice}`);
     }
-    usable[name] = countAs(limit, value);
   }
-  return usable as Limits;
-}
-
-function countAs({ zeroCountsAs, isRoundedUp, floor = 0, cap = Infinity }: Limit, value: number): number {
-  if (value === 0 && zeroCountsAs !== undefined) return zeroCountsAs;
-  return Math.min(Math.max(isRoundedUp === true ? Math.ceil(value) : value, floor), cap);
 }
 
 function isInRange({ min = 0, max = Infinity, step, isPowerOfTwo }: Limit, value: number): boolean {
@@ -41,5 +33,5 @@ export function describeRange({ min = 0, max, step, isPowerOfTwo }: Limit): stri
   if (isPowerOfTwo === true) return "0 or a power of two";
   const range = max === undefined ? `${min} or more` : `${min} to ${max}`;
   if (step === undefined) return range;
-  return `${range}, a multiple of ${step}`;
+  return step === 1 ? `${range}, a whole number` : `${range}, a multiple of ${step}`;
 }

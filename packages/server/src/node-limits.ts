@@ -1,6 +1,6 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
-import { defaultLimits, LIMIT_TABLE, QuorateError, usableLimits } from "@quorate/base";
+import { checkLimits, defaultLimits, LIMIT_TABLE, QuorateError } from "@quorate/base";
 import type { RunnerLimits } from "@quorate/cluster";
 import { checkBatchFits, type LogLimits, type SnapshotLimits, type WalLimits } from "@quorate/log";
 import type { PerClientLimits } from "@quorate/net";
@@ -68,11 +68,11 @@ export function nodeLimits(overrides: Readonly<Record<string, number>>): NodeLim
         `there is no limit "${name}". The common limits are ${COMMON_NAMES.join(", ")}. docs/reference/limits.md also lists those for experts`,
       );
   }
-  const given = usableLimits(ROWS, overrides);
-  const { memoryBytesMax = 0 } = given;
+  checkLimits(ROWS, overrides);
+  const { memoryBytesMax = 0 } = overrides;
   const cacheBytesMax = Math.min(NODE_LIMITS.cacheBytesMax, Math.ceil(memoryBytesMax * LOG_CACHE_SHARE) || Infinity);
-  const splitLateBytes = given["splitBytes"] === undefined ? chooseLateSplit(memoryBytesMax) : 0;
-  const limits = { ...NODE_LIMITS, cacheBytesMax, splitLateBytes, ...given };
+  const splitLateBytes = overrides["splitBytes"] === undefined ? chooseLateSplit(memoryBytesMax) : 0;
+  const limits = { ...NODE_LIMITS, cacheBytesMax, splitLateBytes, ...overrides };
   checkBatchFits(limits, limits);
   return limits;
 }

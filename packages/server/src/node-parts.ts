@@ -32,7 +32,7 @@ import { LogTrace } from "./live/log-trace.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { createMemoryMeter } from "./memory-meter.ts";
 import type { AcceptOwnClient } from "./node-client.ts";
-import { type NodeLimits, WRITING_MEMORY_BYTES_MIN } from "./node-limits.ts";
+import { WRITING_MEMORY_BYTES_MIN } from "./node-limits.ts";
 import type { NodeOptions } from "./node-options.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { bothObservers } from "./observe/both-observers.ts";
@@ -117,7 +117,6 @@ export class NodeParts {
     this.#listener = listener;
     this.#etcd = await this.#listenForEtcd();
     this.#security.reloadOnChange(listener, this.#etcd?.port);
-    this.#warnOfReplacedLimits();
     this.#warnOfFewResources();
     this.#guardMemory();
     this.#watchPeers(listener);
@@ -185,14 +184,6 @@ export class NodeParts {
     await this.#node.close();
     await this.#release();
     this.#observation.emit({ kind: "stopped" });
-  }
-
-  #warnOfReplacedLimits(): void {
-    for (const [name, given] of Object.entries(this.#options.limits ?? {})) {
-      const used = this.#settings.limits[name as keyof NodeLimits];
-      const what = `limit ${name}: ${given} counts as ${used}. Set that, or remove the limit`;
-      if (used !== given) this.#observation.emit({ kind: "option-ignored", what });
-    }
   }
 
   #warnOfFewResources(): void {

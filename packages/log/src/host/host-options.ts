@@ -1,4 +1,4 @@
-import { argument, type Clock, LIMIT_TABLE, QuorateError, usableLimits } from "@quorate/base";
+import { argument, checkLimits, type Clock, LIMIT_TABLE, QuorateError } from "@quorate/base";
 import type { Composite, MachineHistory } from "@quorate/machine";
 import { type EngineConfig, MAJORITY, type Members, NODE_MAX, type Sender } from "@quorate/paxos";
 import type { Disk } from "../disk/disk.ts";
@@ -264,12 +264,13 @@ export function checkOptions(options: HostOptions): HostOptions {
   if (!Number.isSafeInteger(seed) || seed < 0)
     throw createOptionError("the seed must be an integer of 0 or more, below 2^53");
   // Only a node has commands of its own, which need the minimum.
-  const logRows = { ...LIMIT_TABLE.log, commandBytesMax: { ...LIMIT_TABLE.log["commandBytesMax"]!, floor: 1 } };
-  const limits = usableLimits(logRows, options.limits);
-  const walLimits = usableLimits(LIMIT_TABLE.wal, options.walLimits);
+  const logRows = { ...LIMIT_TABLE.log, commandBytesMax: { ...LIMIT_TABLE.log["commandBytesMax"]!, min: 1 } };
+  const { limits, walLimits, snapshotLimits } = options;
+  checkLimits(logRows, limits);
+  checkLimits(LIMIT_TABLE.wal, walLimits);
   checkBatchFits(limits, walLimits);
-  const snapshotLimits = usableLimits(LIMIT_TABLE.snapshot, options.snapshotLimits);
-  return { ...options, limits, walLimits: withUsableSegments(walLimits), snapshotLimits };
+  checkLimits(LIMIT_TABLE.snapshot, snapshotLimits);
+  return { ...options, walLimits: withUsableSegments(walLimits) };
 }
 
 /** @throws QuorateError `BAD_OPTION` unless the largest batch fits into one record of the log. */

@@ -94,7 +94,6 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   },
   "certificate-refused": WARNING,
   "nodes-differ": WARNING,
-  "option-ignored": WARNING,
   "few-resources": WARNING,
   "effect-failed": WARNING,
   "room-log": { level: "info", text: ({ what }) => what },

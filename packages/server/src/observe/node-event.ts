@@ -74,8 +74,6 @@ export type NodeEvent =
    * a state machine or has lower limits. `what` says what to change.
    */
   | { readonly kind: "nodes-differ"; readonly what: string }
-  /** An option of this node has no effect. */
-  | { readonly kind: "option-ignored"; readonly what: string }
   /** At its start, the process has fewer threads, files or bytes of memory than a node can use. */
   | { readonly kind: "few-resources"; readonly what: string }
   /** An effect was not delivered, and is kept. There is at most one event in 10 s. */
