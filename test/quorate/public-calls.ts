@@ -266,7 +266,7 @@ export function handles(node, q): Readonly<Record<string, readonly [object, Call
     ],
     "election()": [
       quorate.election("boss", q.client, q.lock),
-      { campaign: [BYTES, options()], leader: WAITS, observe: WAITS },
+      { campaign: [optional(BYTES), options()], leader: WAITS, observe: WAITS },
     ],
     "new Fence()": [new quorate.Fence(), { run: [1, run] }],
     "q.machine()": [

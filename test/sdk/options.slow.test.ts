@@ -87,6 +87,7 @@ test("a contradiction is refused, and changes nothing", async (t) => {
       [{ prefix: "", from: "c" }, /mix of "prefix" and "from"/],
       [{ key: "b", prefix: "a" }, /mix of "key" and "prefix"/],
       [{ from: "", to: "a" }, /"end" in place of "to"/],
+      [{ from: "a", end: undefined }, /leave "end" out/],
       [{ prefix: "", limit: 0 }, /belongs in the options/],
     ] as const) {
       await assert.rejects(store.deleteRange(range), { code: "BAD_OPTION", message });

@@ -31,6 +31,15 @@ export const range: ArgumentRule = (value) => {
   return form === "key" ? KEY_RANGE(value) : PREFIX_RANGE(value);
 };
 
+/** Like {@link range}, but an `end` that is `undefined` must not widen a delete to all later keys. */
+export const deletedRange: ArgumentRule = (value) => {
+  const fault = range(value);
+  if (fault !== "") return fault;
+  const given = value as Readonly<Record<string, unknown>>;
+  const lacksEnd = given["from"] !== undefined && "end" in given && given["end"] === undefined;
+  return lacksEnd ? 'a range whose "end" is a string. To delete all keys from "from" on, leave "end" out' : "";
+};
+
 /** Rules for the options that select a page of a range. */
 export const PAGE_OPTIONS: Signature = { limit: count, after: text(), descending: flag, keysOnly: flag };
 

@@ -1,6 +1,16 @@
 import { argument, asWrite, type Signature } from "@quorate/base";
 import { CALL_OPTIONS, READ_OPTIONS } from "@quorate/machine";
-import { addend, count, expected, key, PAGE_OPTIONS, range, revision, writeOptions } from "./argument-rules.ts";
+import {
+  addend,
+  count,
+  deletedRange,
+  expected,
+  key,
+  PAGE_OPTIONS,
+  range,
+  revision,
+  writeOptions,
+} from "./argument-rules.ts";
 import type { Kv } from "./kv.ts";
 
 const { anyOf, callback, flag, nullable, oneOf, options, text, textOrBytes } = argument;
@@ -24,7 +34,7 @@ export const KV_ARGUMENTS: { readonly [K in keyof Kv]: Signature | null } = {
   get: { key, options: options(readOptions) },
   read: { key, options: options(readOptions) },
   delete: { key, options: options({ ...CALL_OPTIONS, previous: flag }) },
-  deleteRange: { range, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) },
+  deleteRange: { range: deletedRange, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) },
   range: { range, options: options(pageOptions) },
   scan: { range, options: options(pageOptions) },
   count: { range, options: options(readOptions) },

@@ -1,6 +1,6 @@
 import { argument, asWrite, type ArgumentRule, type Signature } from "@quorate/base";
 import { CALL_OPTIONS } from "@quorate/machine";
-import { addend, count, expected, key, PAGE_OPTIONS, range, writeOptions } from "./argument-rules.ts";
+import { addend, count, deletedRange, expected, key, PAGE_OPTIONS, range, writeOptions } from "./argument-rules.ts";
 import type { Comparisons, Operations } from "./transaction.ts";
 
 const { anyOf, fields, flag, listOf, nullable, oneOf, options, optional, text, textOrBytes } = argument;
@@ -16,7 +16,7 @@ export const OPERATION_ARGUMENTS: { readonly [K in keyof Operations]: Signature 
   put: asWrite({ key, value: textOrBytes, options: writeOptions({ previous: flag }) }),
   touch: asWrite({ key, options: writeOptions() }),
   delete: { key, options: options({ previous: flag }) },
-  deleteRange: { range, options: options({ previous: flag, limit: count }) },
+  deleteRange: { range: deletedRange, options: options({ previous: flag, limit: count }) },
   compareAndSet: asWrite({ key, expected, value: nullable(textOrBytes), options: writeOptions() }),
   increment: asWrite({ key, by: addend }),
   append: asWrite({ key, tail: textOrBytes }),
