@@ -32,13 +32,14 @@ const orders = room({
   name: "orders",
   state: 0,
   methods: { remind: (c) => c.setTimer(c.dateMs) },
-  timer: (c) => c.queue(mails).add(new Mail(`orders/${c.id}`)),
+  timer: (c) => c.queue(mails).add({ to: `orders/${c.id}` }),
 });
 
 async function startAt(t, logVersion) {
   let isOld = true;
   const beforeOpen = (options) => {
-    if (isOld) options.machine.machines[0] = { name: "session", versionMin: 1, versionMax: logVersion };
+    // Version 11 refuses the instance of a class again.
+    options.machine.machines[0] = { name: "session", versionMin: 1, versionMax: isOld ? logVersion : 10 };
     return options;
   };
   const options = { perNode: () => ({ hooks: { beforeOpen } }) };

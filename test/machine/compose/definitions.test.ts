@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { checkDefinitions } from "../../../packages/machine/src/compose/definitions.ts";
 import { VERSION_MAX } from "../../../packages/machine/src/contract/versions.ts";
 
-const check = (fields) => checkDefinitions([{ name: "m", version: 1, ...fields }]);
+const machine = { name: "m", version: 1, codecs: {}, create() {}, restore() {} };
+const check = (fields) => checkDefinitions([{ ...machine, ...fields }]);
 
 test("names and versions are accepted up to their limits", () => {
   for (const fields of [{ name: "x".repeat(48) }, { version: VERSION_MAX }]) check(fields);

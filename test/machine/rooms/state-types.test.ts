@@ -52,10 +52,11 @@ test("a room may be deleted without `undefined` in the type of its state, but no
   fromReducer({ ...base, apply: (order, _command: null) => [order, null], upgrade: (_order) => undefined });
 });
 
-test("`keyed` can be passed to `map`, and still refuses wrong options", () => {
+test("`keyed` refuses the index of `map`, and works in an arrow function", () => {
   const machines = ["a", "b"].map((name) => fromReducer({ ...base, name, apply: (order, _add: null) => [order, 0] }));
-  const states: Order[] = machines.map(keyed).map(({ reducer }) => reducer.initial);
+  const states: Order[] = machines.map((each) => keyed(each)).map(({ reducer }) => reducer.initial);
   assert.deepEqual(states, [initial, initial]);
+  assert.throws(() => machines.map(keyed as never), { code: "BAD_OPTION" });
   assert.throws(() => keyed(machines[0]!, true as never), { code: "BAD_OPTION" });
 });
 

@@ -59,7 +59,8 @@ for (const { what, machine, keys, check = "the same steps", message } of [
 ]) {
   test(`a failure shows ${what}`, () => {
     outside = 0;
-    const checks = machineSuite(machine, { command, keys, query: () => "balance", watch: () => null });
+    const watch = machine.positions === undefined ? () => null : undefined;
+    const checks = machineSuite(machine, { command, keys, query: () => "balance", watch });
     assert.throws(checks.find(({ name }) => name.startsWith(`bank: ${check}`)).run, { message });
   });
 }

@@ -49,6 +49,8 @@ import { copyValue } from "../runtime/copy-value.ts";
 /** A timer that is still due fires again in the same outcome, up to this count and one of these times. */
 const FIRINGS_MAX = 100;
 const FIRING_MS_MAX = { alone: 10, portionsBeforeCall: 50, catchingUpBeforeCall: 2_000 };
+/** Stored bundles must keep running, so a stricter check of effects belongs in the runtime of new bundles. */
+const EFFECT_RULES_VERSION = 10;
 const NO_EFFECTS: Outcome["effects"] = [];
 
 const CHUNKS: Chunks = {
@@ -71,7 +73,10 @@ export class RoomCalls {
   readonly #app: AppCode;
   readonly #nowMs: () => number;
   /** It checks and encodes effects as it does for a reducer. */
-  readonly #sender = new CallRoom({ name: APP_MACHINE, effects: true }, { outbox: {} as never });
+  readonly #sender = new CallRoom(
+    { name: APP_MACHINE, effects: true },
+    { outbox: {} as never, logVersion: EFFECT_RULES_VERSION },
+  );
   readonly #rests = new Map<string, { readonly timerMs: number; readonly untilMs: number }>();
   #stamp: number;
 

@@ -15,13 +15,18 @@
  * - Only batches change the replicated state. If `step` throws, no further batch may be applied until this one is
  *   resumed (`step/apply-batch.ts`).
  */
-import { ignoreRejection, namedLimits, type RequestId } from "@quorate/base";
+import { argument, ignoreRejection, namedLimits, type RequestId } from "@quorate/base";
 import { type ActiveMachine, ActiveMachines } from "../step/active-machines.ts";
 import { answerQuery, openWatch } from "../step/answers.ts";
 import { type Activation, decodeBatch } from "../contract/batch.ts";
 import { applyBatch, type OnReply } from "../step/apply-batch.ts";
 import { decodeCommand, keyOfEncoded } from "../step/command-decoding.ts";
-import { type ComposeOptions, composeSettings, type ComposeSettings } from "../step/compose-options.ts";
+import {
+  checkComposeOptions,
+  type ComposeOptions,
+  composeSettings,
+  type ComposeSettings,
+} from "../step/compose-options.ts";
 import { Step } from "../step/step.ts";
 import { activate, notifyOfLoss } from "./activations.ts";
 import { compositeImage, compositeRestore, createFaultReportingImage, type LogPosition } from "./composite-image.ts";
@@ -69,6 +74,8 @@ const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
  * create or encode its initial state.
  */
 export function compose(definitions: readonly MachineDefinition<Shape>[], options: ComposeOptions = {}): Composite {
+  const signature = { definitions: argument.listOf(argument.fields({})), options: checkComposeOptions };
+  argument.checkArguments("compose", signature, arguments);
   checkDefinitions(definitions);
   const machines = new ActiveMachines(
     definitions,

@@ -1,4 +1,5 @@
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
+import { findMisspeltMember } from "../contract/members.ts";
 import { SESSION_MACHINE } from "../session/command.ts";
 import type { MachineDefinition, Shape } from "../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "../contract/versions.ts";
@@ -10,6 +11,7 @@ import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "../contract/versions.ts";
  * conflict.
  */
 export function checkDefinitions(definitions: readonly MachineDefinition<Shape>[]): void {
+  for (const definition of definitions) checkMembers(definition);
   const names = new Set<string>();
   let lockKeeperCount = 0;
   let positionOwnerCount = 0;
@@ -37,6 +39,31 @@ export function checkDefinitions(definitions: readonly MachineDefinition<Shape>[
     if (positionOwner !== undefined && ++positionOwnerCount > 1)
       throw badDefinition("two machines say which keys the log owns, and a log can have only one that does");
   }
+}
+
+function checkMembers(definition: MachineDefinition<Shape>): void {
+  const { anything, callback, fields, flag, optional, text } = argument;
+  const rules: Record<keyof MachineDefinition<Shape>, argument.ArgumentRule> = {
+    name: text(),
+    version: anything,
+    versionMin: anything,
+    versionFor: optional(callback),
+    logVersionFor: optional(callback),
+    ignoresFullMemory: optional(flag),
+    codecs: fields({}),
+    limits: optional(fields({})),
+    create: callback,
+    restore: callback,
+    lockKeeper: optional(callback),
+    positions: optional(fields({})),
+    sharding: optional(fields({})),
+    positionOwner: optional(callback),
+  };
+  const subject = typeof definition.name === "string" ? `the machine "${definition.name}"` : "a machine";
+  const misspelt = findMisspeltMember(definition, Object.keys(rules));
+  if (misspelt !== "") throw badDefinition(`${subject} ${misspelt}`);
+  const expected = fields(rules)(definition);
+  if (expected !== "") throw badDefinition(`${subject} must be ${expected}. Pass a reducer to fromReducer first`);
 }
 
 function badDefinition(what: string): QuorateError {

@@ -21,7 +21,7 @@ export const READ_OPTIONS: Signature = {
   at: argument.wholeNumber(1, 1023),
 };
 
-/** Returns what a method may pass on to another public one, which would warn of the method's own options. */
+/** Returns what a method may pass on to another public one, which would refuse the method's own options. */
 export function callOptionsOf({ timeoutMs, signal }: CallOptions): CallOptions {
   const options: Writable<CallOptions> = {};
   if (timeoutMs !== undefined) options.timeoutMs = timeoutMs;

@@ -69,6 +69,10 @@ const LOG_RULES = {
   knowsMaps: { since: 9 },
   /** Every function of a reducer gets `room`, whatever its parameters are. Nothing reads its source. */
   alwaysPassesRoom: { since: 11 },
+  /** `room.send` and `room.addJob` refuse surplus arguments, and options that are not a plain object. */
+  checksEffectArguments: { since: 11 },
+  /** `room.addJob` refuses all that would not reach the worker as it was given. */
+  refusesInexactJobs: { since: 11 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

@@ -1,4 +1,4 @@
-import { concatenate, plainBytes, QuorateError } from "@quorate/base";
+import { argument, concatenate, plainBytes, QuorateError } from "@quorate/base";
 import type { Image, Restore } from "./state-machine.ts";
 
 /** Largest record of an image, in bytes. A greater length means that the image is damaged. */
@@ -18,6 +18,12 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
  * @param release - called once, when the image was read to its end or released.
  */
 export function recordImage(records: Iterator<Uint8Array>, release: () => void = () => {}): Image {
+  const { callback, fields, optional } = argument;
+  argument.checkArguments(
+    "recordImage",
+    { records: fields({ next: callback }), release: optional(callback) },
+    arguments,
+  );
   return new RecordImage(records, release);
 }
 
@@ -108,6 +114,7 @@ function grow(bytes: Uint8Array, length: number): Uint8Array {
  * @returns a restore that throws QuorateError `LOG_CORRUPT` if the image ends inside a record.
  */
 export function recordRestore<M>(record: (bytes: Uint8Array) => void, end: () => M): Restore<M> {
+  argument.checkArguments("recordRestore", { record: argument.callback, end: argument.callback }, arguments);
   return new RecordRestore((bytes) => record(bytes.slice()), end);
 }
 

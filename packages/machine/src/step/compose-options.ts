@@ -1,6 +1,6 @@
-import type { RequestId } from "@quorate/base";
+import { argument, type RequestId } from "@quorate/base";
 import type { CallTracer, MachineCall } from "../contract/machine-calls.ts";
-import type { SessionLimits } from "../session/limits.ts";
+import { SESSION_LIMITS, type SessionLimits } from "../session/limits.ts";
 
 /**
  * Reports that a machine threw. If it threw while a batch was applied, all fields except `error`
@@ -61,6 +61,23 @@ export interface ComposeOptions {
   readonly onUnfinished?: () => void;
   /** Called within a step that evicts sessions (see `SessionLimits`). It must not throw, or use the machines. */
   readonly onEvicted?: (sessions: readonly number[]) => void;
+}
+
+/** Checks the options of `compose`. `sessionLimits` checks the values of the limits. */
+export function checkComposeOptions(value: unknown): string {
+  const { anything, callback, fields, listOf, options, text, wholeNumber } = argument;
+  const rules: Record<keyof ComposeOptions, argument.ArgumentRule> = {
+    group: wholeNumber(0),
+    limits: options(Object.fromEntries(Object.keys(SESSION_LIMITS).map((name) => [name, anything]))),
+    onFault: callback,
+    skippedRequests: listOf(fields({ session: wholeNumber(0), number: wholeNumber(0) })),
+    onlyIfPresent: listOf(text()),
+    auditedOften: listOf(text()),
+    tracer: fields({}),
+    onUnfinished: callback,
+    onEvicted: callback,
+  };
+  return options(rules)(value);
 }
 
 /** The options of `compose` that are not about limits, with defaults filled in. */

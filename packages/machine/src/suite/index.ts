@@ -1,4 +1,4 @@
-import type { Uninferred } from "@quorate/base";
+import { argument, type Uninferred } from "@quorate/base";
 import type { KeyedMachineDefinition } from "../rooms/keyed/definition.ts";
 import type { MachineDefinition, Shape } from "../contract/state-machine.ts";
 import { checkQueries, checkWatches } from "./answer-checks.ts";
@@ -25,6 +25,19 @@ import {
 import { TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 import { checkPreviousVersion, checkUpgrade } from "./upgrade-checks.ts";
+
+const MACHINE = argument.fields({ name: argument.text(), codecs: argument.fields({}) });
+const OPTIONS = argument.knownFields({
+  command: argument.callback,
+  previous: argument.optional(MACHINE),
+  query: argument.optional(argument.callback),
+  watch: argument.optional(argument.callback),
+  keys: argument.optional(argument.listOf(argument.text(1))),
+  seed: argument.optional(argument.wholeNumber(Number.MIN_SAFE_INTEGER)),
+  // With 0, each check would pass without testing anything.
+  runs: argument.optional(argument.wholeNumber(1)),
+  steps: argument.optional(argument.wholeNumber(1)),
+});
 
 /** One property that every state machine must have. */
 export interface MachineCheck {
@@ -118,11 +131,18 @@ export function machineSuite(
   tested: MachineDefinition<Shape> | readonly MachineDefinition<Shape>[],
   given: object,
 ): readonly MachineCheck[] {
+  const isList = Array.isArray(tested);
+  const signature = isList
+    ? { definitions: argument.listOf(MACHINE), options: argument.fields({}) }
+    : { definition: MACHINE, options: OPTIONS };
+  argument.checkArguments("machineSuite", signature, arguments);
   if ("codecs" in tested) return checksOf([tested, withKeys(tested, given as MachineSuiteOptions<Shape>)]);
   const byName = new Map(Object.entries(given as Record<string, MachineSuiteOptions<Shape>>));
   const names = tested.map(({ name }) => name);
   if (names.length === 0 || names.toSorted().join() !== [...byName.keys()].sort().join())
     throw new TypeError(`machineSuite: the options need one entry for each machine, by name: ${names.join(", ")}.`);
+  for (const [each, options] of byName)
+    argument.checkArguments(`machineSuite for "${each}"`, { options: OPTIONS }, [options]);
   const members = tested.map((each): Member => [each, withKeys(each, byName.get(each.name)!)]);
   const name = "the machines accept each other's effects, and then have the same images on every replica";
   const together = createCheck(names.join(", "), name, members, checkEffects);

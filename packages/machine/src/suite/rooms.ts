@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/base";
 import type { MachineDefinition, Shape } from "../contract/state-machine.ts";
 import { createSeededRandom } from "./script.ts";
 
@@ -20,6 +21,10 @@ export function withKeys<Options extends Generators>(definition: MachineDefiniti
   if (options.keys !== undefined && (!isKeyed || keys.length === 0))
     throw new TypeError("machineSuite: the option keys needs a keyed machine, and at least one key.");
   if (!isKeyed || (options.keys === undefined && addsKeys(command))) return options;
+  if (options.watch !== undefined) {
+    const message = "machineSuite: the suite watches the rooms of a keyed machine by itself. Remove the option watch.";
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
   const key = (random: () => number): string => keys[Math.floor(random() * keys.length)]!;
   return {
     ...options,

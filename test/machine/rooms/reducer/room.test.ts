@@ -50,7 +50,7 @@ for (const [method, message, good, bad] of [
   ["addJob", /data must be/, [["q", null]], [["q", undefined]]],
   [
     "addJob",
-    /only option is dueDateMs/,
+    /(only option is|known are) dueDateMs/,
     [
       ["q", 1, {}],
       ["q", 1, { dueDateMs: 0 }],

@@ -9,6 +9,7 @@ import {
   checkTuple,
   expectInt,
   expectTuple,
+  isObject,
 } from "@quorate/base";
 import { positionOf, POSITIONS, routingKeyOfRoom, type Span, spanOfKey } from "@quorate/ranges";
 import { rulesOf } from "../../contract/log-rules.ts";
@@ -44,7 +45,10 @@ import { StateCells, type StateCodec } from "./state-cells.ts";
 const checkKeyLength = checkText(KEY_LENGTH_MAX);
 const checkPiece = checkTuple(checkInt(0, 2 ** 32), checkInt(0, 2 ** 32));
 const checkPositions = checkList(checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS)), POSITIONS);
-const OPTIONS = { options: argument.options({ endsSessionsOnMove: argument.flag }) };
+const ARGUMENTS = {
+  machine: (value: unknown) => (isObject(value) && "reducer" in value ? "" : "a machine made by fromReducer"),
+  options: argument.options({ endsSessionsOnMove: argument.flag }),
+};
 
 function spanOfRoom(key: string): Span {
   return spanOfKey(routingKeyOfRoom(key));
@@ -84,7 +88,6 @@ function checkKey(value: unknown): string {
  *
  * @param machine - a machine made by `fromReducer`. A log can have either that machine or the keyed
  * one, not both: they have the same name.
- * @param given - the options. A number or text is ignored, because `map` and its like pass an index or a name.
  * @example
  * ```ts
  * import { connect, fromReducer, keyed } from "quorate";
@@ -97,10 +100,9 @@ function checkKey(value: unknown): string {
  */
 export function keyed<State, Command, Result, Query, Answer>(
   machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
-  given: KeyedOptions | number | string = {},
+  options: KeyedOptions = {},
 ): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
-  const options = typeof given === "number" || typeof given === "string" ? {} : given;
-  argument.checkArguments("keyed", OPTIONS, [options]);
+  argument.checkArguments("keyed", ARGUMENTS, arguments);
   const { reducer } = machine;
   const rooms = keyedBy({
     ...machine,

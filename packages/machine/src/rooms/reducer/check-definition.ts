@@ -1,28 +1,45 @@
 import { argument, checkState, contentsOf, prepareState, QuorateError, refuseAsync, tagAsMap } from "@quorate/base";
+import { findMisspeltMember } from "../../contract/members.ts";
 import type { ReducerDefinition } from "./definition.ts";
 import { isSloppyFunction } from "./sloppy-mode.ts";
 
-const { anything, knownFields, optional } = argument;
-const timerNames = optional(knownFields({ dueMs: anything, dueDateMs: anything, fire: anything }));
+const { anything, callback, optional } = argument;
+const mayBeFunction = optional(callback);
+const number: argument.ArgumentRule = (value) => (typeof value === "number" ? "" : "a number");
 
-/** A misspelt function would never be called. The values have checks of their own. */
-const NAMES: Readonly<Record<keyof ReducerDefinition<unknown, unknown, unknown>, argument.ArgumentRule>> = {
-  name: anything,
-  version: anything,
-  versionMin: anything,
-  versionFor: anything,
+const MEMBERS: Readonly<Record<keyof ReducerDefinition<unknown, unknown, unknown>, argument.ArgumentRule>> = {
+  name: argument.text(),
+  version: number,
+  versionMin: optional(number),
+  versionFor: mayBeFunction,
   initial: anything,
-  apply: anything,
-  query: anything,
-  checkCommand: anything,
-  upgrade: anything,
-  sessionEnded: anything,
+  apply: callback,
+  query: mayBeFunction,
+  checkCommand: mayBeFunction,
+  upgrade: mayBeFunction,
+  sessionEnded: mayBeFunction,
   sessionEndedSince: anything,
   dates: anything,
   effects: anything,
-  timer: timerNames,
+  timer: optional(members({ dueMs: mayBeFunction, dueDateMs: mayBeFunction, fire: callback })),
 };
-const ARGUMENTS = { definition: knownFields(NAMES) };
+const ARGUMENTS = { definition: members(MEMBERS) };
+
+/** An object literal has only the known members. An instance of a class, or a module, may have its own too. */
+function members(rules: argument.Signature): argument.ArgumentRule {
+  const [names, hasValid, hasOnlyKnown] = [Object.keys(rules), argument.fields(rules), argument.knownFields(rules)];
+  return (value) => {
+    if (typeof value !== "object" || value === null) return "an object";
+    const prototype = Object.getPrototypeOf(value) as object | null;
+    if (prototype === null || Object.getPrototypeOf(prototype) !== null) {
+      const misspelt = findMisspeltMember(value, names);
+      return misspelt === "" ? hasValid(value) : `an object with known members, but it ${misspelt}`;
+    }
+    const expected = hasOnlyKnown(value);
+    if (expected === hasValid(value)) return expected;
+    return `${expected}. Move a member of your own out of the object, or pass an instance of a class`;
+  };
+}
 
 /** The initial states of all machines share one entry of the log, which has at most 4 MiB by default. */
 const INITIAL_MAP_BYTES_MAX = 1 << 20;
@@ -33,13 +50,18 @@ const sloppyDefinitions = new WeakSet<object>();
  * Checks the argument of `fromReducer`, and throws the errors that `fromReducer` lists.
  *
  * @param isCallerSloppy - whether the code that defines the machine is outside of strict mode.
+ * @param values - all arguments of the call.
  */
 export function checkDefinition<State, Command, Result, Query, Answer>(
   definition: ReducerDefinition<State, Command, Result, Query, Answer>,
   isCallerSloppy: boolean,
+  values: ArrayLike<unknown>,
 ): void {
-  argument.checkArguments("fromReducer", ARGUMENTS, [definition]);
+  argument.checkArguments("fromReducer", ARGUMENTS, values);
   const { name, initial, apply, sessionEnded, timer } = definition;
+  if (!("initial" in definition)) throw badField(name, `it needs "initial", the state of a new log`);
+  if (timer !== undefined && (timer.dueMs ?? timer.dueDateMs) === undefined)
+    throw badField(name, `its timer would never fire. Give it "dueMs" or "dueDateMs"`);
   refuseAsync(name, definition, ["apply", "query", "sessionEnded", "upgrade", "checkCommand", "versionFor"]);
   if (timer !== undefined) refuseAsync(name, timer, ["dueMs", "dueDateMs", "fire"]);
   for (const field of ["dates", "effects"] as const)

@@ -37,7 +37,7 @@ import { TimedReducer } from "./timed-reducer.ts";
  * The compiler refuses states, commands and results with functions, symbols or class instances.
  *
  * @throws TypeError if `initial` cannot be encoded, with the path to the invalid part.
- * @throws QuorateError `BAD_OPTION` if a function is `async`, if `sessionEndedSince` is missing or
+ * @throws QuorateError `BAD_OPTION` if an object literal has an unknown member, if a function is `async`, if `sessionEndedSince` is missing or
  * invalid, or if the maps in `initial` have more than 1 MiB.
  * @example
  * ```ts
@@ -64,8 +64,8 @@ export function fromReducer<State, Command, Result, Query = null, Answer = State
     RequiresEncodable<[State, Command, Result, Query, Answer]>,
 ): ReducerMachineDefinition<State, Command, Result, Query, Answer> {
   const definition = given as ReducerDefinition<State, Command, Result, Query, Answer>;
+  checkDefinition(definition, hasSloppyCaller(fromReducer), arguments);
   const { name, version, versionMin = version } = definition;
-  checkDefinition(definition, hasSloppyCaller(fromReducer));
   const reducerOf = (context: MachineContext): TimedReducer<State, Command, Result, Query, Answer> =>
     new TimedReducer(definition, context);
   const commandCodec = createCommandCodec(createCommandCheck(definition));

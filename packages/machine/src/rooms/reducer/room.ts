@@ -1,10 +1,12 @@
 import {
+  argument,
   checkNullable,
   checkNumber,
   checkText,
   checkTuple,
   type Codec,
   encodeWithMaps,
+  findJobChange,
   findJsonLoss,
   REASONS,
   tupleCodec,
@@ -28,6 +30,13 @@ const MACHINE_NAME = /^[^@\uD800-\uDFFF]+$/u;
 const QUEUE_NAME = /^[^/\uD800-\uDFFF]+$/u;
 const QUEUE_NAME_LENGTH_MAX = 128;
 
+const SEND = { target: argument.anything, key: argument.anything, command: argument.anything };
+const ADD_JOB = {
+  queue: argument.anything,
+  data: argument.anything,
+  options: /* @__PURE__ */ argument.options({ dueDateMs: argument.anything }),
+};
+
 export const jobCodec: Codec<readonly [json: string, dueDateMs: number | null]> = tupleCodec(
   checkTuple(checkText(Infinity), checkNullable(checkNumber(0, Number.MAX_SAFE_INTEGER))),
 );
@@ -47,6 +56,7 @@ export function needsOf({ reducer, roomNeeds }: ExtendedDefinition): MachineNeed
 
 function findJobFlaw(job: unknown, { logVersion }: Log): string {
   const rules = rulesOf(logVersion);
+  if (rules.refusesInexactJobs) return findJobChange(job);
   if (rules.refusesLossyJobs) return findJsonLoss(job);
   return rules.refusesChangedJobs ? findJsonChange(job) : "";
 }
@@ -94,7 +104,14 @@ export class CallRoom implements Room {
     );
   }
 
-  readonly send = <Command>(target: RoomTarget<Command> | string, key: string, command: Command): void => {
+  readonly send = <Command>(
+    target: RoomTarget<Command> | string,
+    key: string,
+    command: Command,
+    ...more: unknown[]
+  ): void => {
+    if (rulesOf(this.#log.logVersion).checksEffectArguments)
+      argument.checkArguments("room.send", SEND, [target, key, command, ...more]);
     const machine = typeof target === "string" ? target : target?.positions === undefined ? "" : target.name;
     if (machine.length > MACHINE_NAME_LENGTH_MAX || !MACHINE_NAME.test(machine))
       throw new TypeError("room.send: the target must be a machine made by keyed(), or its name.");
@@ -103,7 +120,9 @@ export class CallRoom implements Room {
     this.#add("send", machine, key, encodeWithMaps([key, command]));
   };
 
-  readonly addJob = (queue: string, data: unknown, options: RoomJobOptions = {}): void => {
+  readonly addJob = (queue: string, data: unknown, options: RoomJobOptions = {}, ...more: unknown[]): void => {
+    if (rulesOf(this.#log.logVersion).checksEffectArguments)
+      argument.checkArguments("room.addJob", ADD_JOB, [queue, data, options, ...more]);
     if (typeof queue !== "string" || queue.length > QUEUE_NAME_LENGTH_MAX || !QUEUE_NAME.test(queue))
       throw new TypeError(`room.addJob: the queue must have 1 to ${QUEUE_NAME_LENGTH_MAX} characters, and no slash.`);
     const loss = data === undefined ? "" : findJobFlaw(data, this.#log);
