@@ -94,7 +94,7 @@ const MAIN_TOPICS: readonly Omit<Topic, "entryPoint">[] = [
     page: "applications",
     title: "Rooms and queues",
     guide: "guide/applications.md",
-    names: ["room", "RoomContext", "Rooms", "RoomHandle", "queue", "Queue", "typed"],
+    names: ["room", "RoomContext", "Rooms", "RoomHandle", "queue", "Queue", "typed", "cached"],
   },
   { page: "keyspaces", title: "Keyspaces", guide: "guide/keyspaces.md", names: ["Keyspace", "Tenants"] },
   {

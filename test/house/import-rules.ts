@@ -198,7 +198,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/ranges",
       "@quorate/sdk",
     ],
-    libraries: { pino: "observe/", esbuild: "app/" },
+    libraries: { pino: "observe/", esbuild: "app/", acorn: "app/note-variables.ts" },
     nodePlaces: [""],
   },
   cli: {

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import fc from "fast-check";
 import _ from "lodash";
-import { type AppCode, appMachine, codeMachine, room } from "@quorate/app";
+import { appMachine, codeMachine, room } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { loadModule } from "../../sim/src/application/run/deploys.ts";
 import { simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-import { initial, methods, objectsOf, runMethod, treeOf } from "./methods/edits.ts";
+import { hasAlias, initial, methods, objectsOf, runMethod, treeOf } from "./methods/edits.ts";
 
 const ALIAS = "a method puts one object in two places";
 const LOST = "a method sets a property that cannot be stored";
@@ -18,18 +18,7 @@ const createDefault = () => ({ items: [] });
 const shared = createDefault();
 const shops = room({ name: "shops", state: initial, methods: { run: (c, method) => runMethod(c, method, shared) } });
 
-/** Those of each run, by the room and the place of a call. A call that is sent again may run on its own result. */
-const warnings = new Map<string, string[][]>();
-
-/** Each call loads the code anew, because loaded code does not repeat a warning. */
-const app: AppCode = {
-  ...loadModule({ shops }),
-  call(stored, method, input, host) {
-    const texts: string[] = [];
-    warnings.get(`${host.key} ${input.place}`)?.push(texts);
-    return loadModule({ shops }, (text) => texts.push(text)).call(stored, method, input, host);
-  },
-};
+const app = loadModule({ shops });
 const startRunner = simulatedRunners(() => app);
 
 /** Unlike `deepEqual`, it shows the order of keys. */
@@ -48,18 +37,14 @@ class MethodsModel {
     const id = String(this.#rooms++);
     const shop = client.room(shops).at(id, { timeoutMs: 0 });
     let state = initial();
-    for (const [place, method] of calls.entries()) {
+    for (const method of calls) {
       const expected = this.#runPlainly(state, method);
-      const runs: string[][] = [];
-      warnings.set(`shops/${id} ${place}`, runs);
-      const call = shop.run({ ...treeOf(method), place });
+      const call = shop.run(treeOf(method));
       const isExpected = (error) => error.code === "MACHINE_FAULT" && (expected as RegExp).test(error.message);
       if (expected instanceof RegExp)
         await assert.rejects(call, (error) => isExpected(error) || this.#run.hasLostCause(error));
       else {
         assert.equal(show(await call), show(expected.answers));
-        const isRight = runs.some((texts) => texts.length > 0 === expected.hasAlias);
-        assert.ok(isRight, `the warnings are: ${JSON.stringify(runs)}`);
         state = expected.state;
       }
       assert.equal(show(await shop.read()), show(state));
@@ -73,14 +58,15 @@ class MethodsModel {
     const [c, own] = [{ state: treeOf(before) }, createDefault()];
     const answers = runMethod(c, method, own);
     const objects = objectsOf(c.state);
+    const isAliased = hasAlias(c.state);
     if (!_.isEqual(own, createDefault())) this.#run.hit(DEFAULT);
     if (objects.some((object) => !_.isPlainObject(object) && (-1) in object)) {
       this.#run.hit(LOST);
-      return /the property "-1" of state.* cannot be stored/u;
+      return isAliased ? /cannot be stored/u : /the property "-1" of state.* cannot be stored/u;
     }
-    const hasAlias = new Set(objects).size < objects.length;
-    if (hasAlias) this.#run.hit(ALIAS);
-    return { answers, hasAlias, state: treeOf(c.state) };
+    if (!isAliased) return { answers, state: treeOf(c.state) };
+    this.#run.hit(ALIAS);
+    return /one object cannot be stored at both/u;
   }
 
   end(): void {

@@ -15,7 +15,7 @@ import { largeEdits, shapes, stateOf } from "./rooms/large-edits.ts";
 import { LargeRoom } from "./rooms/large-room.ts";
 
 const IDS = ["a", "b"];
-const app = loadModule({ shelves }, () => undefined);
+const app = loadModule({ shelves });
 const startRunner = simulatedRunners(() => app);
 
 const flag = fc.boolean();

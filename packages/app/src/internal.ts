@@ -9,6 +9,7 @@
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
 export { type AppChanges, compareApps, EMPTY_MANIFEST, findRisks, type Risk } from "./compare.ts";
+export { cached } from "./definitions/cached.ts";
 export { type DeferredQueue, queue, type QueueAddOptions, type QueueDefinition } from "./definitions/queue.ts";
 export { addCalls, keyOfRoom, nameRoom, room, splitRoomKey } from "./definitions/room.ts";
 export type {

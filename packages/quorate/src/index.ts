@@ -32,7 +32,17 @@ export {
 } from "@quorate/sdk/client-exports";
 
 // Define a state machine, or the rooms, queues and tables of an application.
-export { fromReducer, keyed, PersistentMap, queue, refuse, room, table, typed } from "@quorate/sdk/client-exports";
+export {
+  cached,
+  fromReducer,
+  keyed,
+  PersistentMap,
+  queue,
+  refuse,
+  room,
+  table,
+  typed,
+} from "@quorate/sdk/client-exports";
 
 // Run a node in your process.
 export { createNode, type EmbeddedNode, type NodeOptions, onLeader } from "@quorate/server";

@@ -18,6 +18,7 @@ export type { Atomic, AtomicResult } from "./transactions/atomic.ts";
 export {
   type DeferredQueue,
   MISSING,
+  cached,
   type QueryContext,
   queue,
   type QueueAddOptions,

@@ -41,7 +41,7 @@ function chance(name: string, draw: () => number): () => number {
   return () => {
     if (!ambient().isRepeatable) return draw();
     throw new TypeError(
-      `"state" and migrations cannot use ${name}, because each read of a room may run them again. Set the value in a method`,
+      `"state", cached functions and migrations cannot use ${name}, because they may run again at any time. Set the value in a method`,
     );
   };
 }

@@ -69,7 +69,7 @@ test("all ways to add a job refuse what JSON would change, and name its place", 
     q.transact((tx) => tx.queue(mails).add(1, options)),
     /cannot have a key/,
   );
-  await assert.rejects(q.room(senders).at("a").send({ kind: "kept", options }), /only option is dueDateMs/);
+  await assert.rejects(q.room(senders).at("a").send({ kind: "kept", options }), /without "key" \(known are dueDateMs/);
 });
 
 test("a job is stored as it was at the call", async (t) => {

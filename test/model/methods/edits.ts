@@ -43,6 +43,11 @@ function partsOf(value): unknown[] {
 /** Lists an object once for each of its places. */
 export const objectsOf = (value) => (_.isObject(value) ? [value, ...partsOf(value).flatMap(objectsOf)] : []);
 
+export function hasAlias(value: unknown): boolean {
+  const objects = objectsOf(value).filter((object) => !(object instanceof Date || ArrayBuffer.isView(object)));
+  return new Set(objects).size < objects.length;
+}
+
 function follow(value, [choice, ...rest]: readonly number[]) {
   if (choice === undefined) return value;
   // A lookup takes another path through a draft than an iteration.
@@ -128,15 +133,21 @@ export const methods = fc.record({
 
 const OBJECTS_MAX = 30;
 
-/** Returns the answer of each edit. */
-export function runMethod(c, { edits, ending }, shared: object): unknown[] {
+/**
+ * Returns the answer of each edit.
+ *
+ * @param copies - whether a value that an edit leaves in two places is copied, so that the state can be stored.
+ */
+export function runMethod(c, { edits, ending }, shared: object, copies = false): unknown[] {
   const answers = edits.map(({ path: targetPath, otherPath, action, source, key, n }) => {
     const target = follow(c.state, targetPath);
     const drawn = VALUES[source]!({ n, shared, other: follow(c.state, otherPath) });
     const objects = objectsOf(drawn);
     const value = objects.includes(target) || objects.length > OBJECTS_MAX ? n : drawn;
     const actions = actionsOf(target);
-    return treeOf(actions[action % actions.length]!(target, { key, n, value }));
+    const answer = treeOf(actions[action % actions.length]!(target, { key, n, value }));
+    if (copies && hasAlias(c.state)) c.state = treeOf(c.state);
+    return answer;
   });
   if (ending === "spread") c.state = { ...c.state };
   if (ending === "throw") throw new Error("on purpose");

@@ -13,10 +13,7 @@ const bytesOf = (stored): Uint8Array => new Uint8Array(encodeChunked(stored));
 const factsOf = (stored) => [weightOf(stored), levelsOf(stored), hasBytes(stored)];
 
 export function appOf(more: object = {}): AppCode {
-  return loadApp(
-    { any: room({ name: "any", state: null, methods: { run: (c, work) => work(c) }, ...more }) },
-    () => {},
-  );
+  return loadApp({ any: room({ name: "any", state: null, methods: { run: (c, work) => work(c) }, ...more }) });
 }
 
 /** One room in a runner, in a replica that keeps it decoded, and in two that decode it for each call: at once, and lazily. */

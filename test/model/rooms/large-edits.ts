@@ -113,8 +113,12 @@ const ACTIONS = {
   /** The state has typed arrays, or no longer. A method then gets plain containers. */
   toggleBytes: (_access, { n }, holder) =>
     n % 4 === 0 ? (holder.bytes = new Uint8Array(n)).length : delete holder.bytes,
-  anyEdit: (_access, { edits }, holder, kind) =>
-    runMethod({ state: holder[kind] }, { edits, ending: "return" }, { items: [] }),
+  anyEdit(_access, { edits }, holder, kind) {
+    const c = { state: holder[kind] };
+    const answers = runMethod(c, { edits, ending: "return" }, { items: [] }, true);
+    holder[kind] = c.state;
+    return answers;
+  },
 };
 
 const key = fc.oneof(

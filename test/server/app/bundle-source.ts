@@ -17,6 +17,6 @@ export function bundleSource(t, source, others = {}) {
 /** Returns the source of a room `r`. The expressions become its methods `m0`, `m1` and so on, one in each line from 3 on. */
 export function sourceOf(expressions, fields = "state: 0", constants = "") {
   const methods = expressions.map((expression, index) => `m${index}: (c, input) => ${expression},`);
-  const head = `import { refuse, room } from "quorate"; ${constants}\nexport const r = room({ name: "r", ${fields}, methods: {`;
+  const head = `import { cached, refuse, room } from "quorate"; ${constants}\nexport const r = room({ name: "r", ${fields}, methods: {`;
   return `${head}\n${methods.join("\n")}\n} });`;
 }

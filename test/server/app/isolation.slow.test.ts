@@ -6,10 +6,10 @@ import { runBundle } from "./real-runner.ts";
 const STATE = `state: { own: null, list: [{ n: 1 }], byId: {}, map: new Map(), set: new Set(), at: new Date(0), bytes: new Uint8Array(1) }`;
 
 /** Each case becomes a method, in which `s` is the state. The method `open` stores a room. */
-async function start(t, cases, constants = "") {
+async function start(t, cases, constants = "", others = {}) {
   const methods = cases.map(({ code }) => `{ const s = c.state; ${code}; }`);
   const source = sourceOf([...methods, "0, open: (c) => void (c.state.own = 0)"], STATE, constants);
-  return runBundle(t, await bundleSource(t, source));
+  return runBundle(t, await bundleSource(t, source, others));
 }
 
 test("a change that cannot be stored fails its call, in new and in stored rooms", async (t) => {
@@ -29,6 +29,19 @@ test("a change that cannot be stored fails its call, in new and in stored rooms"
     { code: "s.byId[Symbol()] = 5", message: /symbols/ },
     { code: 's.byId["__proto__"] = {}', message: /cannot have the key/ },
     { code: "s.list[0].all = s.list", message: /contain itself/ },
+    {
+      code: "s.own = s.list[0]",
+      message: /both state\["list"\]\["0"\] and state\["own"\].*an id or a structuredClone/,
+    },
+    { code: "s.list.push((s.byId.a = {}))", message: /both state\["list"\]\["1"\] and state\["byId"\]\["a"\]/ },
+    { code: "s.set.add(s.byId)", message: /both state\["set"\]\["0"\] and state\["byId"\]/ },
+    { code: "delete s.list[0]", message: /hole at state\["list"\]\["0"\].*splice/ },
+    { code: "c.delete(c.id)", message: /c.delete\(\) cannot obey a further argument/ },
+    { code: "c.setTimer(null, { repeat: true })", message: /c.setTimer\(dateMs\) cannot obey/ },
+    { code: "c.room(r, { delayMs: 1 })", message: /c.room\(room\) cannot obey/ },
+    { code: 'c.room(r).at("b", { delayMs: 1 })', message: /at\(id\) cannot obey/ },
+    { code: 'c.room("r")', message: /room must be an object/ },
+    { code: "c.queue(r)", message: /kind is one of "queue"/ },
   ];
   const app = await start(t, cases);
   await app.call("r/stored", "open");
@@ -37,16 +50,19 @@ test("a change that cannot be stored fails its call, in new and in stored rooms"
       await assert.rejects(app.call(key, `m${index}`), { message }, `${key}: ${code}`);
 });
 
-test("a change through what an earlier call has kept fails", async (t) => {
+test("the use of what a library has kept from an earlier call fails", async (t) => {
   const cases = [
     { code: "(kept.list ??= s.list).push(1)" },
     { code: "(kept.item ??= s.list[0]).n = 2" },
     { code: "(kept.map ??= s.map).set(1, 2)" },
     { code: "(kept.set ??= s.set).clear()" },
+    { code: "s.own = (kept.read ??= s.list[0]).n" },
+    { code: "(kept.rooms ??= c.room(r)).at(c.id).open()" },
     { code: "(kept.c ??= c).state = {}" },
     { code: "(kept.other ??= c).delete()" },
   ];
-  const app = await start(t, cases, "const kept = {};");
+  const library = { "node_modules/keeper/index.js": "export const kept = {};" };
+  const app = await start(t, cases, 'import { kept } from "keeper";', library);
   for (const [index, { code }] of cases.entries()) {
     await app.call(`r/${index}`, `m${index}`);
     await assert.rejects(app.call(`r/${index}`, `m${index}`), { message: /kept from an earlier call/ }, code);
@@ -57,19 +73,19 @@ test("no default carries data to another room", async (t) => {
   const constants = `const A = [], B = [], C = {}, D = new Set(), BARE = Object.create(null);
     const MIXED = { one: [], other: { items: [] }, format() {} };
     class Defaults { static items = []; }
-    const hidden = ((list) => () => list)([]), memo = new Map();`;
+    const hidden = ((list) => () => list)([]), memo = cached(() => []);`;
   const cases = [
     { code: "s.own = A; s.own.push(input); s.own = s.own.slice(-9)" },
-    { code: "const list = s.own ?? B; list.push(input); s.own = [...list]" },
-    { code: "const all = s.own || C; all[input] = 1; s.own = Object.keys(all)" },
-    { code: "s.own = [...(s.own ? new Set(s.own) : D).add(input)]" },
+    { code: "const list = s.own ?? B; list.push(input); s.own = list" },
+    { code: "const all = s.own || C; all[input] = 1; s.byId = all; s.own = Object.keys(all)" },
+    { code: "s.set = D.add(input); s.own = [...s.set]" },
     { code: "BARE[input] = 1; s.byId = BARE; s.own = Object.keys(BARE)" },
     { code: "MIXED.one.push(input); s.own = MIXED.one" },
-    { code: "const { items } = s.own ?? MIXED.other; items.push(input); s.own = [...items]" },
+    { code: "const { items } = s.own ?? MIXED.other; items.push(input); s.own = items" },
     { code: "(s.own = Defaults.items).push(input)" },
     { code: "s.own = {}; s.own.list = hidden(); s.own.list.push(input); s.own = s.own.list" },
     { code: "c.state = { own: hidden() }; c.state.own.push(input)" },
-    { code: "if (!memo.has(1)) memo.set(1, []); (s.own = memo.get(1)).push(input)" },
+    { code: "(s.own = memo(1)).push(input)" },
   ].map(({ code }) => ({ code: `${code}; if (input === "eve") refuse("no")` }));
   const app = await start(t, cases, constants);
   for (const [index, { code }] of cases.entries()) {
@@ -81,102 +97,108 @@ test("no default carries data to another room", async (t) => {
   }
 });
 
-test("a default carries no data to another room, however the method chooses and copies it", async (t) => {
+test("a change of shared data fails its call with the name, and no later call sees it", async (t) => {
   const cases = [
-    { start: "[]", code: "let list = s.own; if (!list) list = X; list.push(input); s.own = list.slice()" },
-    { start: "[]", code: "const list = or(s.own, X); list.push({ input }); s.own = list.map((each) => each.input)" },
-    { start: "[]", code: "X.push(input); s.own = X.join().toUpperCase()", own: (name) => name.toUpperCase() },
-    { start: "[]", code: "if (!X.includes(input)) X.push(input); s.own = structuredClone(X)" },
-    { start: "[]", code: "X.push(input); s.list.length = 0; s.list.push(...X)", field: "list" },
-    { start: "[]", code: 'X.push(input); if (input === "eve") refuse("no"); s.own = [...X]' },
-    { start: "[]", code: "while (names.length > 0) X.push(names.pop()); s.own = X" },
-    { start: "[]", code: "X.push({ id: crypto.randomUUID(), input }); s.own = X.map((each) => each.input)" },
-    { start: "new Set()", code: "calls++; X.add(input); s.own = [...X]" },
+    { start: "let X = 0", change: "s.byId[++X] = input", look: "X" },
+    { start: "let X", change: "X ??= input", look: "X" },
+    { start: "let a = 1, { X } = { X: a }", change: "[X] = [input]", look: "X" },
+    { start: "const X = {}", change: "Object.assign(X, { input })", look: "X" },
+    { start: "const X = { deep: [{ n: 0 }] }", change: "s.own = ++X.deep[0].n", look: "X" },
+    { start: "const X = []", change: "X.push(input); s.own = [...X]", look: "X" },
+    { start: "const X = []", change: "X.push(input); Object.freeze(X)", look: "X" },
+    { start: "const X = new Map()", change: "X.set(c.id, s.list)", look: "X" },
+    { start: "const X = Object.freeze(new Set())", change: "X.add(input)", look: "X" },
+    { start: "const X = new Date(0)", change: "X.setTime(1)", look: "X" },
+    { start: "const X = new Uint8Array(999)", change: "X[5]++", look: "X" },
     {
-      start: "new Set()",
-      code: "isReady = true; X.add(input); for (const each of X) s.set.add(each)",
-      field: "set",
-      own: (name) => new Set([name]),
+      start: "const X = { n: 0, add() { this.n++; }, get all() { return [this.n]; } }",
+      change: "X.add()",
+      look: "X.all",
     },
-    { start: "new Map()", code: "X.set(input, 1); s.own = Object.fromEntries(X)", own: (name) => ({ [name]: 1 }) },
-    { start: "new Map()", code: 'X.set(input, 1); if (input === "eve") refuse("no"); s.own = [...X.keys()]' },
-    { start: "{}", code: "X[input] = 1; Object.assign(s.byId, X)", field: "byId", own: (name) => ({ [name]: 1 }) },
+    { start: "function X() {}", change: "X.last = input", look: "X.last" },
+    { start: "const X = new (class { n = 0 })()", change: "X.n++", look: "X.n" },
+    { start: "function Old() { this.n = 0; } Old.prototype.a = 1; const X = new Old()", change: "X.n++", look: "X.n" },
+    { start: "class X { static n = 0 }", change: "X.n++", look: "X.n" },
+    {
+      start: "const X = new (class { #n = 0; add(n) { return (this.#n += n); } })()",
+      change: "X.add(1)",
+      look: "X.add(0)",
+      name: "#n",
+    },
+    {
+      start: "class X { static #all = []; static all() { return X.#all; } }",
+      change: "X.all().push(1)",
+      look: "X.all()",
+      name: "#all",
+    },
+    { start: "const X = ((sum) => (n) => (sum += n))(0)", change: "X(1)", look: "X(0)", name: "sum" },
+    {
+      start: "const X = []; for (let at = 0; at < 1; at++) X[0] = (n) => (at += n)",
+      change: "X[0](1)",
+      look: "X[0](0)",
+      name: "at",
+    },
+    { start: "", change: "globalThis.X = input", look: "globalThis.X", name: "globalThis" },
+    { start: "const X = (function* () { for (let n = 0; ; ) yield n++; })()", change: "X.next()", look: "0" },
+    { start: 'import X from "./counter.cjs"', change: "X.n++", look: "X.n", name: "module" },
+    { start: 'import X from "./data.json"', change: "X.n++", look: "X.n", name: "data_default" },
+    {
+      start: "const X = cached(() => [])",
+      change: "X().push(input)",
+      look: "X()",
+      name: "the result of a cached function",
+    },
+    { start: "let last; const X = cached(() => last)", change: "last = input; X()", look: "X()", name: "last" },
   ];
-  // Each case has one constant for calls that succeed from the start, and one whose first call is refused.
-  const all = [["ann"], ["eve", "ann"]].flatMap((names) =>
-    cases.map((each) => ({ ...each, names: [...names, "bob"] })),
-  );
-  const constants = all.map((each, index) => `const X${index} = ${each.start};`).join("");
-  const methods = all.map(({ code }, index) => ({
-    code: `const names = input; input = names[0]; ${code.replaceAll("X", `X${index}`)}; if (input === "eve") refuse("no")`,
+  const numbered = (text, index) => text.replaceAll("X", `X${index}`);
+  const methods = cases.map(({ change, look }, index) => ({
+    code: numbered(`if (input === undefined) return ${look}; ${change}; if (input === "eve") refuse("no")`, index),
   }));
-  const app = await start(t, methods, `${constants} let calls = 0, isReady = false; const or = (a, b) => a ?? b;`);
-  for (const [index, { code, names, field = "own", own = (name) => [name] }] of all.entries()) {
-    for (const name of names) {
-      const call = app.call(`r/${name}${index}`, `m${index}`, [name]);
-      if (name === "eve") await assert.rejects(call, { message: "refusal: no" });
-      else
-        assert.deepEqual(await call.then(() => app.read(`r/${name}${index}`)).then((s) => s[field]), own(name), code);
-    }
+  const constants = cases.map((each, index) => `${numbered(each.start, index)};`).join("");
+  const files = { "counter.cjs": "module.exports = { n: 0 };", "data.json": '{ "n": 0 }' };
+  const [app, fresh] = [await start(t, methods, constants, files), await start(t, methods, constants, files)];
+  for (const [index, { change, name = `X${index}` }] of cases.entries()) {
+    const message = new RegExp(`^fault: .*cannot change ${name}, .*c.state.*cached`);
+    await assert.rejects(app.call("r/ann", `m${index}`, "ann"), { message }, change);
+    await assert.rejects(app.call("r/eve", `m${index}`, "eve"), { message: /^refusal: no|cannot change/ }, change);
+    assert.deepEqual(await app.call("r/bob", `m${index}`), await fresh.call("r/bob", `m${index}`), change);
   }
+  assert.deepEqual([app.rooms.size, app.logs], [0, []]);
 });
 
-test("a default carries no data into the call that another room sends", async (t) => {
-  const app = await start(t, [{ code: 'TO.push(input); c.room(r).at("other").open(TO)' }], "const TO = [];");
-  for (const name of ["ann", "bob"]) await app.call(`r/${name}`, "m0", name);
-  assert.deepEqual(app.effects, [["ann"], ["bob"]]);
-});
-
-test("a Map keeps a count of refused calls", async (t) => {
-  const code = "counts.set(c.id, (counts.get(c.id) ?? 0) + 1); refuse(String(counts.get(c.id)))";
-  const app = await start(t, [{ code }], "const counts = new Map();");
-  for (const count of [1, 2, 3]) await assert.rejects(app.call("r/a", "m0"), { message: `refusal: ${count}` });
-});
-
-test("a constant that the code fills once keeps its content, however the code is spelt", async (t) => {
-  const constants = `const once = (fill) => { let isDone = false; return () => void (isDone || ((isDone = true), fill())); };
-    const A = new Map(), B = new Set(), C = [], D = {}, E = [], F = [], G = [], H = [], I = [], SPARSE = [], J = [], K = [], L = []; const fillJ = once(() => J.push(1, 2));
-    const MIXED = { isFull: false, list: [], fill() { if (!this.isFull) this.list.push(7); this.isFull = true; } };
-    let hasA = false, hasB = false, last = 0;
-    const fillC = once(() => C.push(1, 2)), fillD = once(() => (D.book = 7)), fillE = once(() => E.push(3));
-    const fillG = once(() => G.push(4)), fillH = once(() => Object.freeze(Object.assign(H, [5]))), fillI = once(() => I.push(6));
-    const upTo = (count) => { while (F.length < count) F.push(++last); return F; };`;
-  const cases = [
-    { code: 'if (!hasA) A.set("book", 7); hasA = true; s.own = (input ?? A).get("book")', own: 7 },
-    {
-      code: 'if (!hasB) B.add("admin"); hasB = true; /* Who is blocked ? B says. */ s.own = B.has("admin")',
-      own: true,
-    },
-    { code: "fillC(); s.own = [...(input ? [] : C)]", own: [1, 2] },
-    { code: "fillD(); s.own = { ...(input || D) }", own: { book: 7 } },
-    { code: "fillE(); s.own = E", own: [3] },
-    { code: "fillG(); s.own = G; s.own.push(9)", own: [4, 9] },
-    { code: "fillH(); s.own = [...H]", own: [5] },
-    { code: "fillI(); try { s.own = [...I]; } finally { if (c.id.startsWith('eve')) refuse('no'); }", own: [6] },
-    { code: "SPARSE[3] ??= 9; s.own = [SPARSE[3], SPARSE[0] ?? 0]", own: [9, 0] },
-    { code: "fillJ(); s.own = [...J.sort((a, b) => b - a)]", own: [2, 1] },
-    { code: "if (K.length === 0) K.push(8), L.push(8); s.own = [...K, L.length]", own: [8, 1] },
-    { code: "MIXED.fill(); s.own = MIXED.list", own: [7] },
-    { code: "s.own = [...upTo(2)]", own: [1, 2] },
-    { code: "s.own = [...upTo(4)]", own: [1, 2, 3, 4] },
-  ];
+test("a cached function computes each result once, and forgets what a failed call has added", async (t) => {
+  const constants = `const sizeOf = cached((text) => (console.log(text), { size: text.length })), now = cached(Date.now);`;
+  const cases = [{ code: "return sizeOf(input).size" }, { code: 'sizeOf(input); refuse("no")' }, { code: "now()" }];
   const app = await start(t, cases, constants);
-  await assert.rejects(app.call("r/eve", "m7"), { message: "refusal: no" });
-  for (const [index, { code, own }] of cases.entries()) {
-    for (const name of ["ann", "ann", "bob"]) {
-      await app.call(`r/${name}${index}`, `m${index}`);
-      assert.deepEqual((await app.read(`r/${name}${index}`)).own, own, code);
-    }
-  }
+  assert.deepEqual([await app.call("r/a", "m0", "tea"), await app.call("r/b", "m0", "tea")], [3, 3]);
+  await assert.rejects(app.call("r/a", "m1", "rice"), { message: "refusal: no" });
+  assert.equal(await app.call("r/b", "m0", "rice"), 4);
+  assert.deepEqual(
+    app.logs.map(([, text]) => text),
+    ["tea", "rice", "rice"],
+  );
+  await assert.rejects(app.call("r/a", "m0", ["tea"]), { message: /key must be a string/ });
+  await assert.rejects(app.call("r/a", "m2"), { message: /cached functions .* cannot use the clock/ });
 });
 
-test("a cache whose values are stored keeps its entries, and the call has its effects once", async (t) => {
-  const code = `if (!memo.has(input)) memo.set(input, input + "!"); s.list.push({ input, text: memo.get(input) });
-    c.room(r).at("other").open(input); return [...memo.keys()]`;
-  const app = await start(t, [{ code }], "const memo = new Map();");
-  assert.deepEqual([await app.call("r/a", "m0", "x"), await app.call("r/b", "m0", "y")], [["x"], ["x", "y"]]);
-  assert.deepEqual((await app.read("r/a")).list, [{ n: 1 }, { input: "x", text: "x!" }]);
-  assert.deepEqual([app.effects, app.logs], [["x", "y"], []]);
+test("code that keeps nothing between calls works, and so do the caches of libraries", async (t) => {
+  const constants = `import lazy from "lazy"; const WORD = /\\w+/g, format = new Intl.NumberFormat(), STACK = [];
+    const counter = (n = 0) => () => ++n; class Sum { #n = 0; add(n) { return (this.#n += n); } } let depth = 0;`;
+  const cases = [
+    { code: "s.own = s.list.pop(); return s.own", result: { n: 1 } },
+    { code: "s.own = structuredClone(s.list[0]); s.list.splice(0, 1); return s.list", result: [] },
+    { code: "s.list = s.list.filter(Boolean); s.own = s.at; return [s.set, s.set]", result: [new Set(), new Set()] },
+    { code: 's.own = "ab".match(/b/); s.list = /b/d.exec("ab").indices' },
+    { code: 'return [WORD.exec("a b")[0], WORD.exec("a b")[0]]', result: ["a", "b"] },
+    { code: "const next = counter(); return [next(), next(), new Sum().add(3)]", result: [1, 2, 3] },
+    { code: "depth++; STACK.push(1); depth--; return STACK.pop()", result: 1 },
+    { code: "return [format.format(1000), lazy.twice(c.id) === c.id + c.id]", result: ["1,000", true] },
+  ];
+  const lazy = "let calls = 0; exports.memo = {}; exports.twice = (x) => (calls++, (exports.memo[x] ??= x + x));";
+  const app = await start(t, cases, constants, { "node_modules/lazy/index.js": lazy });
+  for (const [index, { code, result }] of cases.entries())
+    for (const name of ["ann", "bob"]) assert.deepEqual(await app.call(`r/${name}${index}`, `m${index}`), result, code);
+  assert.deepEqual(app.logs, []);
 });
 
 test("a call can install a polyfill, and later calls find it", async (t) => {
@@ -236,30 +258,4 @@ test("no key changes a built-in object, and their names still work as fields", a
   }
   for (const name of ["constructor", "toString"])
     assert.deepEqual(await app.call(`r/${name}`, "m2", name), [{ [name]: 1 }, { [name]: 1 }]);
-});
-
-test("a likely mistake gets one warning with its place, and correct code gets none", async (t) => {
-  const constants = `const seen = [], index = new Map(), parts = new Map(), memo = new Map(); let count = 0; let lazy;`;
-  const cases = [
-    { code: "s.own = s.list[0]", warning: /^r.m0 .* both state\["list"\]\["0"\] and state\["own"\]/ },
-    { code: "s.list.push((s.byId.a = {}))", warning: /both state\["list"\]\["1"\] and state\["byId"\]\["a"\]/ },
-    { code: "s.set.add(s.byId)", warning: /both state\["set"\]\["0"\] and state\["byId"\]/ },
-    { code: "delete s.list[0]", warning: /hole at state\["list"\]\["0"\]/ },
-    { code: "seen.push(c.id)", warning: /has changed seen/ },
-    { code: "count++", warning: /has changed count/ },
-    { code: "index.set(c.id, (s.own = {}))", warning: /keeps a part of the state in index/ },
-    { code: "s.own = parts.get(1)?.length; parts.set(1, s.list)", warning: /reads state\["list"\]/ },
-    { code: "s.own = s.list.pop()" },
-    { code: "s.list = s.list.filter(Boolean); s.own = s.at; return [s.list, s.list]" },
-    { code: 's.own = "ab".match(/b/)' },
-    { code: "s.own = /b/d.exec('ab').indices" },
-    { code: "lazy ??= new Intl.NumberFormat(); memo.set(c.id, [1])" },
-  ];
-  const app = await start(t, cases, constants);
-  for (const [index, { code, warning = /^$/ }] of cases.entries()) {
-    for (const name of ["ann", "bob", "eve"]) await app.call(`r/${name}${index}`, `m${index}`);
-    const [[, text] = ["", ""], ...more] = app.logs.splice(0);
-    assert.match(text, warning, `${code}: ${text}`);
-    assert.deepEqual(more, [], code);
-  }
 });

@@ -98,11 +98,6 @@ test("deployed code finds no globals of the runner's own program", async (t) => 
   assert.deepEqual(await app.call("r/a", "m0", names), []);
 });
 
-test("a cache outside of the state keeps its entries", async (t) => {
-  const app = await start(t, sourceOf(["cache.set(input, 1).size"], "state: 0", "const cache = new Map();"));
-  assert.deepEqual([await app.call("r/a", "m0", "x"), await app.call("r/b", "m0", "y")], [1, 2]);
-});
-
 test("a migration shares no object with a constant, another room or the next migration", async (t) => {
   const migrations = `migrations: {
     split: (old) => { const next = { price: old.price, first: old.price, tags: TAGS }; next.tags.push(old.name); return next; },
@@ -118,15 +113,12 @@ test("a migration shares no object with a constant, another room or the next mig
     });
 });
 
-test("a migration's empty default is reset, and its table that is filled once is not", async (t) => {
-  const constants = "const TAGS = [], UNITS = []; let hasUnits = false;";
-  const fields = `state: {}, migrations: { first: (old) => ({ name: old.name + "!" }), second(old) {
-    if (!hasUnits) UNITS.push("kg"); hasUnits = true;
-    TAGS.push(old.name); return { tags: [...TAGS], units: [...(old.units ?? UNITS)] }; } }`;
+test("a migration that changes a constant outside of its result fails, and leaves no trace", async (t) => {
+  const fields = `state: {}, migrations: { tag(old) { if (old.name === "ann") TAGS.push(old.name); return { tags: [...TAGS] }; } }`;
   const rooms = await storedRooms(t, { "r/ann": { name: "ann" }, "r/bob": { name: "bob" } });
-  const app = await start(t, sourceOf(["0"], fields, constants), { rooms });
-  for (const name of ["ann", "bob", "ann"])
-    assert.deepEqual(await app.read(`r/${name}`), { tags: [`${name}!`], units: ["kg"] });
+  const app = await start(t, sourceOf(["0"], fields, "const TAGS = [];"), { rooms });
+  await assert.rejects(app.read("r/ann"), { message: /cannot change TAGS/ });
+  assert.deepEqual(await app.read("r/bob"), { tags: [] });
 });
 
 test("a migration that uses the clock or random numbers fails with its file and line", async (t) => {

@@ -68,11 +68,10 @@ test("a migration that loses money, or throws on a stored room, fails the run", 
   assert.match((await run((old) => old.missing.sum)).failure.witness, /deploys\[0\] is refused.*cannot be migrated/u);
 });
 
-test("a simulation prints the warning for an object in two places once", async () => {
+test("a method that puts an object in two places fails in a simulation too", async () => {
   const pick = (c) => void (c.state.current = c.state.orders[0]);
   const shops = room({ name: "shops", state: { orders: [{}], current: null }, methods: { pick } });
-  const lines = [];
   const options = { app: { shops }, clients: [], faults: ["kill"], seconds: 0, settleSeconds: 0, seeds: 2 };
-  await simulate({ ...options, begin: (q) => q.room(shops).at("a").pick(), print: (line) => lines.push(line) });
-  assert.equal(lines.filter((line) => /warning: shops.pick .*"orders".*"current"/u.test(line)).length, 1);
+  const { failure } = await simulate({ ...options, begin: (q) => q.room(shops).at("a").pick(), print() {} });
+  assert.match(failure.witness, /cannot be stored at both .*"orders".*"current"/u);
 });

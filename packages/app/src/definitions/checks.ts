@@ -1,5 +1,5 @@
 /** Bundles contain this file, so it uses little of the other packages. */
-import { QuorateError } from "@quorate/base";
+import { nearestName, QuorateError } from "@quorate/base";
 
 const NAME = /^[A-Za-z][\w-]{0,47}$/u;
 
@@ -13,8 +13,10 @@ export function checkDefinition(kind: string, given: unknown, known: readonly st
   if (typeof name !== "string" || !NAME.test(name))
     fail("the name must have 1 to 48 letters, digits, hyphens and underscores, and begin with a letter");
   const unknown = Object.keys(given as object).find((field) => !known.includes(field));
-  if (unknown !== undefined) fail(`there is no field ${JSON.stringify(unknown)}. Known are ${known.join(", ")}`);
-  return fail;
+  if (unknown === undefined) return fail;
+  const meant = nearestName(unknown, known);
+  const hint = meant === undefined ? `Known are ${known.join(", ")}` : `The nearest name is "${meant}"`;
+  return fail(`there is no field ${JSON.stringify(unknown)}. ${hint}`);
 }
 
 export function isPlainObject(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -1,4 +1,4 @@
-import { QuorateError, type Uninferred } from "@quorate/base";
+import { argument, QuorateError, type Uninferred } from "@quorate/base";
 import { checkDefinition, isPlainObject } from "./checks.ts";
 import type {
   AnyRoom,
@@ -54,6 +54,7 @@ export function room<
   /** Convert stored states, in the order in which they are written. Add new ones at the end. */
   readonly migrations?: Record<string, (old: Untyped) => unknown>;
 }): RoomDefinition<State, RoomCalls<Methods, Inputs>, RoomCalls<Queries, Inputs>> {
+  argument.checkArguments("room", { definition: argument.anything }, arguments);
   const fail = checkDefinition("room", definition, FIELDS);
   const {
     name,

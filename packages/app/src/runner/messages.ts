@@ -72,7 +72,7 @@ export type FromRunner =
     ]
   /** What the code has written to `console`. The key is empty while it loads. */
   | readonly [kind: "log", key: string, text: string]
-  /** A likely mistake of the code. */
+  /** A likely mistake of the code. Only stored bundles of 0.8.0 and earlier report one. */
   | readonly [kind: "warning", key: string, text: string];
 
 /** Where in its work a runner is. */

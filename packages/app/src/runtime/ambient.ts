@@ -1,11 +1,21 @@
 /** What a bundle tells the globals of its runner. Logs keep bundles, so no field may change its meaning. */
 export interface Ambient {
-  /** Set while `state` or a migration runs. Each read of an idle room runs them again, and must see the same. */
+  /** Set while `state`, a migration or a cached function runs. They may run again at any time, and must see the same. */
   isRepeatable: boolean;
   /** Returns a value without the drafts in it. */
   snapshotOf?: (value: unknown) => unknown;
-  /** Set by the runner. It logs a warning about the present call. */
+  /** Set by the runner. Stored bundles of 0.8.0 and earlier log their warnings with it. */
   warn?: (text: string) => void;
+  /** Set while a call runs. */
+  call?: CallHooks | null;
+}
+
+export interface CallHooks {
+  /** Fails the call if it changes this result of a cached function. */
+  watchCached(result: unknown): void;
+  undoOnFailure(undo: () => void): void;
+  /** Throws if freezing the object would make a change permanent that must be undone. */
+  beforeFreeze(object: object): void;
 }
 
 const KEY = Symbol.for("quorate.ambient");

@@ -6,12 +6,10 @@
  */
 import { isObject } from "@quorate/base";
 import type { Chunks } from "./contract.ts";
-import { type Container, contentOf, isContainer, isIndex, isLeaf, objectsIn, shallowCopy } from "./copy-value.ts";
+import { contentOf, isContainer, isLeaf, objectsIn, shallowCopy } from "./copy-value.ts";
 import { type Draft, type DraftOwner, facadeOf, findDraft, lostProperty } from "./drafts.ts";
-import { Overlay } from "./overlay.ts";
 import { restoreAll, SavedObject } from "./saved-object.ts";
 import { snapshotOf, snapshotOfState } from "./snapshot.ts";
-import type { Warnings } from "./warnings.ts";
 
 /** Writes to an inserted object are not intercepted, so each read of it looks for new parts, until it has this many values. */
 const RESCANNED_VALUES_MAX = 64;
@@ -21,25 +19,22 @@ const RESCANS_MAX = 256;
 export class CallState implements DraftOwner {
   isEnded = false;
   readonly collections: Draft[] = [];
-  /** The arguments of the calls that the method has sent, and the data of its jobs. */
-  readonly #sent: unknown[] = [];
   readonly chunks: Chunks | undefined;
-  readonly #warnings: Warnings;
   readonly #inserted = new Map<object, SavedObject>();
   /** The inserted objects that are too large for a rescan. */
   #large: Set<object> | null = null;
   #rescans = 0;
-  readonly #storedRoot: unknown;
+  /** The objects that the method has left in the state. */
+  #final: Pick<ReadonlySet<object>, "has"> | null = null;
   #root: unknown;
 
-  constructor(stored: unknown, warnings: Warnings, chunks: Chunks | undefined) {
+  constructor(stored: unknown, chunks: Chunks | undefined) {
     this.chunks = chunks;
-    this.#warnings = warnings;
-    this.#storedRoot = facadeOf(stored, this);
-    this.#root = this.#storedRoot;
+    this.#root = facadeOf(stored, this);
   }
 
   get root(): unknown {
+    this.requireLive();
     if (this.#inserted.size > 0 && isObject(this.#root)) this.noteInserted(this.#root);
     return this.#root;
   }
@@ -82,43 +77,21 @@ export class CallState implements DraftOwner {
 
   /** Returns the plain data for a call to another room, or for a job. */
   snapshotToSend(value: unknown): unknown {
-    const snapshot = snapshotOf(value);
-    if (!this.isEnded) this.#sent.push(snapshot);
-    return snapshot;
-  }
-
-  noteLateRead({ path }: Draft): void {
-    const text = `reads ${path} as a variable has kept it from an earlier call, perhaps of another room. Get it from c.state`;
-    this.#warnings.add("late-read", "", text);
+    this.requireLive();
+    return snapshotOf(value);
   }
 
   /** Returns the next state; the stored one if nothing was written. */
   finish(): unknown {
     for (const draft of this.collections) requireNoBypass(draft);
-    return snapshotOfState(this.#root, this.#warnings);
+    const { next, visited } = snapshotOfState(this.#root);
+    this.#final = visited;
+    return next;
   }
 
-  /** Returns the method's own objects that are or were in the state. */
-  findInserted(): ReadonlySet<object> {
-    return objectsIn([...this.#inserted.keys()], isFacade);
-  }
-
-  /** Returns the keys that the method has added, and the values that it has written or sent, except for lone numbers. */
-  findWritten(): { readonly keys: readonly unknown[]; readonly values: readonly unknown[] } {
-    const keys: unknown[] = [];
-    const values = [this.#root, ...this.#sent].filter((value) => typeof value !== "number");
-    const holders = new Set([this.#storedRoot, this.#root, ...this.findInserted()]);
-    for (const holder of holders) {
-      const draft = isObject(holder) ? findDraft(holder) : undefined;
-      if (draft?.isChanged !== true) continue;
-      const before = new Map(isContainer(draft.stored) ? entriesOf(draft.stored) : []);
-      for (const [key, value] of draft.content instanceof Overlay ? draft.content.writes : entriesOf(draft.content)) {
-        if (!before.has(key) && !isIndex(key)) keys.push(key);
-        if (!Object.is(before.get(key), value) && (typeof value !== "number" || isIndex(key))) values.push(value);
-      }
-      for (const part of draft.parts?.values() ?? []) holders.add(part);
-    }
-    return { keys, values };
+  /** Whether an object of the method's own is or was in the state. */
+  hasHeld(object: object): boolean {
+    return this.#inserted.has(object) || this.#final?.has(object) === true;
   }
 
   end(): void {
@@ -127,12 +100,8 @@ export class CallState implements DraftOwner {
   }
 }
 
-export function isFacade(object: object): boolean {
+function isFacade(object: object): boolean {
   return findDraft(object) !== undefined;
-}
-
-function entriesOf(container: Container): Iterable<readonly [unknown, unknown]> {
-  return container instanceof Map || container instanceof Set ? container.entries() : Object.entries(container);
 }
 
 /** Refuses the writes to a map or set that have not used its methods. */

@@ -10,7 +10,7 @@
  * Invariants:
  * - A method never gets a stored container itself, so no write escapes.
  * - A draft belongs to a place. An object that is stored in two places gets two drafts.
- * - A draft cannot be changed after its call.
+ * - A draft cannot be used after its call.
  */
 import { describePath, isObject } from "@quorate/base";
 import type { ChunkedContainer, Chunks } from "./contract.ts";
@@ -29,7 +29,6 @@ export interface DraftOwner {
   readonly collections: Draft[];
   /** The method puts an object into the state, or reads one that it has put there. */
   noteInserted(object: object): void;
-  noteLateRead(draft: Draft): void;
 }
 
 const DRAFT = Symbol("draft");
@@ -87,7 +86,7 @@ export class Draft {
   }
 
   read(): Content {
-    if (this.#owner.isEnded) this.#owner.noteLateRead(this);
+    this.requireLive();
     return this.content;
   }
 
@@ -119,10 +118,10 @@ export class Draft {
     return copy;
   }
 
-  /** Also a write that changes nothing here must fail, because the room may differ by now. */
+  /** A read would show old data, perhaps of another room, and a write would be lost. */
   requireLive(): void {
     if (!this.#owner.isEnded) return;
-    throw new TypeError(`${this.path} was kept from an earlier call, so a change would be lost. Get it from c.state`);
+    throw new TypeError(`${this.path} was kept from an earlier call, perhaps of another room. Get it from c.state`);
   }
 
   /** Records a write or a removal, and returns the container in which the caller must make it. */

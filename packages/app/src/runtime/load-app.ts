@@ -1,5 +1,5 @@
 /** Runs the methods, queries and timers of an application. This code is a part of each bundle (deploy rule 2). */
-import { idempotencyKeyIn, QuorateError } from "@quorate/base";
+import { argument, findJobChange, idempotencyKeyIn, QuorateError, type Signature } from "@quorate/base";
 import { refuse } from "@quorate/machine";
 import type { QueueAddOptions, QueueDefinition } from "../definitions/queue.ts";
 import { addCalls, keyOfRoom, splitRoomKey } from "../definitions/room.ts";
@@ -8,16 +8,12 @@ import { validate } from "../definitions/schema.ts";
 import type { TableDefinition } from "../definitions/table.ts";
 import { ambient } from "./ambient.ts";
 import { CallState } from "./call-state.ts";
-import { Constants } from "./constants.ts";
 import { type AppCode, JOB_ROOMS, type Manifest, type RoomHost, type StoredRoom } from "./contract.ts";
-import { copyValue, isLeaf, objectsIn } from "./copy-value.ts";
+import { isLeaf, objectsIn } from "./copy-value.ts";
 import { RoomStates } from "./room-states.ts";
-import { AnsweringRun, MethodRun } from "./run.ts";
 import { SavedObject } from "./saved-object.ts";
+import { SharedData } from "./shared-data.ts";
 import { snapshotOf } from "./snapshot.ts";
-import { Warnings } from "./warnings.ts";
-
-declare const console: { readonly warn: (text: string) => void };
 
 type Definition = AnyRoom | QueueDefinition<unknown> | TableDefinition<unknown, unknown, unknown>;
 
@@ -27,7 +23,7 @@ type Definition = AnyRoom | QueueDefinition<unknown> | TableDefinition<unknown, 
  * @param module - the exports of its file. Those that are no definitions are left out.
  * @throws QuorateError `BAD_OPTION` if it has no definitions, or two with one name.
  */
-export function loadApp(module: object, warn: (text: string) => void = warnInRunner): AppCode {
+export function loadApp(module: object): AppCode {
   const definitions = [...new Set(Object.values(module) as (Definition | null | undefined)[])];
   const byName = <Kind extends Definition["kind"]>(kind: Kind): Map<string, Extract<Definition, { kind: Kind }>> => {
     const all = definitions.filter((each): each is Extract<Definition, { kind: Kind }> => each?.kind === kind);
@@ -38,12 +34,7 @@ export function loadApp(module: object, warn: (text: string) => void = warnInRun
   const [rooms, tables, queues] = [byName("room"), byName("table"), byName("queue")];
   if (rooms.size + tables.size + queues.size === 0) throw badApp("exports no room, table or queue");
   ambient().snapshotOf = snapshotOf;
-  return new App([...rooms.values()], [...tables.values()], queues, new Warnings(warn));
-}
-
-/** Code that is loaded outside a runner, as for the replay of an old log, has only the console. */
-function warnInRunner(text: string): void {
-  (ambient().warn ?? console.warn)(text);
+  return new App([...rooms.values()], [...tables.values()], queues);
 }
 
 function badApp(what: string): QuorateError {
@@ -55,18 +46,15 @@ class App implements AppCode {
   readonly takesChunks = true;
   readonly #rooms: ReadonlyMap<string, RoomStates>;
   readonly #queues: ReadonlyMap<string, QueueDefinition<unknown>>;
-  readonly #constants: Constants;
-  readonly #warnings: Warnings;
+  readonly #shared: SharedData;
 
   constructor(
     rooms: readonly AnyRoom[],
     tables: readonly TableDefinition<unknown, unknown, unknown>[],
     queues: ReadonlyMap<string, QueueDefinition<unknown>>,
-    warnings: Warnings,
   ) {
-    this.#warnings = warnings;
-    this.#rooms = new Map(rooms.map((each) => [each.name, new RoomStates(each, () => this.#constants)]));
-    this.#constants = new Constants(warnings);
+    this.#rooms = new Map(rooms.map((each) => [each.name, new RoomStates(each, () => this.#shared)]));
+    this.#shared = new SharedData();
     this.#queues = queues;
     this.manifest = {
       rooms: [...this.#rooms.values()].map((each) => each.describe()),
@@ -86,37 +74,34 @@ class App implements AppCode {
     if (name === JOB_ROOMS) {
       const queue = splitRoomKey(id)[0];
       const [data, options] = input as readonly [unknown, QueueAddOptions];
-      this.#addJob(this.#queues.get(queue) ?? refuse(`no queue "${queue}" is deployed`), data, options, host);
+      const definition = this.#queues.get(queue) ?? refuse(`no queue "${queue}" is deployed`);
+      this.#shared.guard(() => this.#addJob(definition, data, options, host));
       return [stored, undefined];
     }
     const states = this.#statesOf(name);
     const { definition } = states;
     const run = method === null ? definition.timer : findFunction(definition, "methods", method);
     if (run === undefined) throw new TypeError(`room "${name}" has no timer any more`);
-    this.#enter(name, method ?? "timer");
-    const check = (given: unknown): unknown => (method === null ? undefined : checkInput(definition, method, given));
-    const spare = this.#spareOf(input);
-    const checked = check(input);
     const { chunks } = host;
-    const before = states.read(chunks === undefined || states.isCurrent(stored) ? stored : chunks.expand(stored));
     const timerBeforeMs = stored?.timerMs ?? null;
     const changes = { timerMs: method === null ? null : timerBeforeMs, isDeleted: false };
-    const call = new CallState(before, this.#warnings, chunks);
-    const first = new MethodRun(call);
-    const context = this.#createContext(definition, id, call, changes, host);
-    // The node protects those of a stored state.
-    const requireSameLeaves = before === stored?.state ? null : watchLeaves(before);
-    let [result, state]: unknown[] = [];
-    try {
-      result = snapshotOf(run(context, checked));
-      state = changes.isDeleted ? undefined : call.finish();
-      first.hasFailed = false;
-    } finally {
-      this.#constants.review(first, () =>
-        this.#runAgain(definition, before, host, (again) => run(again, check(copyValue(spare)))),
-      );
-    }
-    requireSameLeaves?.();
+    let call: CallState | undefined;
+    const work = (): { readonly before: unknown; readonly state: unknown; readonly result: unknown } => {
+      const checked = method === null ? undefined : checkInput(definition, method, input);
+      const before = states.read(chunks === undefined || states.isCurrent(stored) ? stored : chunks.expand(stored));
+      // The node protects those of a stored state.
+      const requireSameLeaves = before === stored?.state ? null : watchLeaves(before);
+      call = new CallState(before, chunks);
+      try {
+        const result = snapshotOf(run(this.#createContext(definition, id, call, changes, host), checked));
+        const state = changes.isDeleted ? undefined : call.finish();
+        requireSameLeaves?.();
+        return { before, state, result };
+      } finally {
+        call.end();
+      }
+    };
+    const { before, state, result } = this.#shared.guard(work, (object) => call?.hasHeld(object) === true);
     if (changes.isDeleted) return [undefined, result];
     if (state === undefined) throw new TypeError("c.state cannot be undefined. To delete the room, call c.delete()");
     const isSame = Object.is(state, before) && changes.timerMs === timerBeforeMs;
@@ -126,67 +111,25 @@ class App implements AppCode {
   query(...[stored, query, input, host]: Parameters<AppCode["query"]>): unknown {
     const [name, id] = splitRoomKey(host.key);
     const states = this.#statesOf(name);
-    this.#enter(name, query ?? "read");
-    if (query === null) return states.read(stored);
+    if (query === null) return this.#shared.guard(() => states.read(stored));
     const run = findFunction(states.definition, "queries", query);
-    const context = {
-      state: states.read(stored),
-      id,
-      get dateMs() {
-        return host.dateMs;
-      },
-    };
-    const spare = this.#spareOf(input);
-    const runWith = (given: unknown): AnsweringRun =>
-      new AnsweringRun(() => run(context, checkInput(states.definition, query, given)));
-    const first = runWith(input);
-    this.#constants.review(first, () => runWith(copyValue(spare)));
-    return first.takeAnswer();
+    return this.#shared.guard(() => {
+      const context = {
+        state: states.read(stored),
+        id,
+        get dateMs() {
+          return host.dateMs;
+        },
+      };
+      return run(context, checkInput(states.definition, query, input));
+    });
   }
 
   /** Operators can still see the rooms of a kind that a deploy has removed. */
   present(...[stored, key, shown]: Parameters<AppCode["present"]>): unknown {
     const [name] = splitRoomKey(key);
-    this.#enter(name, "read");
     const states = this.#rooms.get(name);
-    return states === undefined ? (stored?.state ?? null) : states.read(stored, shown);
-  }
-
-  #enter(room: string, name: string): void {
-    this.#warnings.enter(room, name);
-    this.#constants.beginCall();
-  }
-
-  /** Returns the argument for a second run, because the first may change its own. */
-  #spareOf(input: unknown): unknown {
-    return this.#constants.isUndecided ? copyValue(input) : undefined;
-  }
-
-  /** Runs a method without effects or warnings. */
-  #runAgain(
-    definition: AnyRoom,
-    state: unknown,
-    host: RoomHost,
-    method: (context: RoomContext<unknown>) => void,
-  ): MethodRun {
-    const ignore = (): void => undefined;
-    const idleHost = {
-      key: host.key,
-      get dateMs() {
-        return host.dateMs;
-      },
-      send: ignore,
-      addJob: ignore,
-    };
-    const run = new MethodRun(new CallState(state, new Warnings(ignore), host.chunks));
-    const changes = { timerMs: null, isDeleted: false };
-    try {
-      method(this.#createContext(definition, splitRoomKey(host.key)[1], run.state, changes, idleHost));
-      run.hasFailed = false;
-    } catch {
-      // Only the first run decides the outcome of the call.
-    }
-    return run;
+    return states === undefined ? (stored?.state ?? null) : this.#shared.guard(() => states.read(stored, shown));
   }
 
   #statesOf(name: string): RoomStates {
@@ -203,6 +146,7 @@ class App implements AppCode {
     return new Context(state, id, host, {
       setTimer(dateMs) {
         state.requireLive();
+        argument.checkArguments("c.setTimer", { dateMs: argument.anything }, arguments);
         if (timer === undefined && dateMs !== null) throw new TypeError(`c.setTimer: room "${name}" has no "timer"`);
         if (dateMs !== null && !Number.isFinite(dateMs))
           throw new TypeError(`c.setTimer needs milliseconds since 1970, or null, and got ${String(dateMs)}`);
@@ -210,39 +154,53 @@ class App implements AppCode {
       },
       delete() {
         state.requireLive();
+        argument.checkArguments("c.delete", {}, arguments);
         changes.isDeleted = true;
       },
-      room: (target, roomSurplus?: unknown) => {
-        refuseKey("c.room", roomSurplus);
+      room: (target, ...surplus: unknown[]) => {
+        checkCall("c.room", ROOM, [target, ...surplus]);
         const { methods } = (this.#rooms.get(target.name) ?? notExported(target)).definition;
         const send = (key: string): never =>
           addCalls({}, methods, (method, input) => host.send(key, method, state.snapshotToSend(input))) as never;
         return {
-          at(targetId, surplus?: unknown) {
-            refuseKey("c.room(…).at", surplus);
+          at(targetId, ...more: unknown[]) {
+            checkCall("c.room(…).at", { id: argument.anything }, [targetId, ...more]);
             return send(keyOfRoom(target.name, targetId));
           },
         };
       },
-      queue: (target, surplus?: unknown) => {
-        refuseKey("c.queue", surplus);
+      queue: (target, ...surplus: unknown[]) => {
+        checkCall("c.queue", QUEUE, [target, ...surplus]);
         const queue = this.#queues.get(target.name) ?? notExported(target);
-        return { add: (data, options) => this.#addJob(queue, state.snapshotToSend(data), options, host) };
+        return {
+          add: (data, options, ...more: unknown[]) => {
+            checkCall("c.queue(…).add", ADD, [data, options, ...more]);
+            this.#addJob(queue, state.snapshotToSend(data), options, host);
+          },
+        };
       },
     });
   }
 
   #addJob(queue: QueueDefinition<unknown>, data: unknown, options: QueueAddOptions | undefined, host: RoomHost): void {
-    refuseKey("c.queue(…).add", options);
-    const checked = validate(queue.job, data, (why) => refuse(`the job for queue "${queue.name}" is invalid: ${why}`));
+    const fail = (why: string): never => refuse(`the job for queue "${queue.name}" is invalid: ${why}`);
+    const checked = validate(queue.job, data, fail);
+    const change = findJobChange(checked);
+    if (change !== "") fail(change);
     host.addJob(queue.name, checked, options);
   }
 }
 
-/** An effect is delivered once, but each run of the method would send another. */
-function refuseKey(method: string, options: unknown): void {
-  if (idempotencyKeyIn(options) !== undefined)
+const ROOM = { room: argument.fields({ kind: argument.oneOf("room") }) };
+const QUEUE = { queue: argument.fields({ kind: argument.oneOf("queue") }) };
+const ADD = { data: argument.anything, options: argument.options({ dueDateMs: argument.anything }) };
+
+/** @param values - the second one is in the place of the options. */
+function checkCall(method: string, signature: Signature, values: readonly unknown[]): void {
+  // An effect is delivered once, but each run of the method would send another.
+  if (idempotencyKeyIn(values[1]) !== undefined)
     refuse(`${method} cannot obey an idempotencyKey. Remove it, and give it to the call of this method instead`);
+  argument.checkArguments(method, signature, values);
 }
 
 type Actions = Omit<RoomContext<unknown>, "state" | "id" | "dateMs">;

@@ -1,10 +1,9 @@
 import { isPlainObject } from "../definitions/checks.ts";
 import type { AnyRoom } from "../definitions/room-types.ts";
 import { repeatably } from "./ambient.ts";
-import { type Constants, freezeConstant } from "./constants.ts";
 import type { RoomManifest, ShownFields, StoredRoom } from "./contract.ts";
 import { copyValue } from "./copy-value.ts";
-import { AnsweringRun } from "./run.ts";
+import { freezeConstant, type SharedData } from "./shared-data.ts";
 
 declare function structuredClone<T>(value: T): T;
 
@@ -14,10 +13,10 @@ export class RoomStates {
   readonly #migrations: readonly string[];
   readonly #migration: string;
   readonly #fields: string;
-  readonly #constants: () => Constants;
+  readonly #shared: () => SharedData;
 
-  constructor(definition: AnyRoom, constants: () => Constants) {
-    this.#constants = constants;
+  constructor(definition: AnyRoom, shared: () => SharedData) {
+    this.#shared = shared;
     this.definition = definition;
     this.#migrations = Object.keys(definition.migrations);
     this.#migration = this.#migrations.at(-1) ?? "";
@@ -83,15 +82,12 @@ export class RoomStates {
         throw new TypeError(`the migration "${each}" of room "${name}" must return the state`);
       return returned;
     };
-    const due = this.#migrations.slice(passed);
-    // A migration may change what it gets, so a second run begins at the stored state.
-    const repeatUpTo = (index: number): unknown =>
-      due.slice(0, index + 1).reduce((old, each) => step(copyValue(old), each), state);
-    return due.reduce((old, each, index) => {
-      const run = new AnsweringRun(() => step(old, each));
-      this.#constants().review(run, () => new AnsweringRun(() => repeatUpTo(index)));
+    return this.#migrations.slice(passed).reduce((old, each) => {
+      const returned = step(old, each);
       // The next migration would convert a shared object twice.
-      return copyValue(run.takeAnswer());
+      const next = copyValue(returned);
+      this.#shared().restoreDefaultsIn(returned);
+      return next;
     }, copyValue(state));
   }
 }

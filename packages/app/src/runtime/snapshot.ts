@@ -9,7 +9,6 @@ import { cannotEncode, describePath, flawOfObject, isObject } from "@quorate/bas
 import { type Container, copyLeaf, isContainer, isIndex, isLeaf, shallowCopy } from "./copy-value.ts";
 import { type Draft, findDraft, lostProperty } from "./drafts.ts";
 import { Overlay } from "./overlay.ts";
-import type { Warnings } from "./warnings.ts";
 
 /** The properties of a typed array can be listed only with all its indexes, which is slow. */
 const CHECKED_BYTES_MAX = 1_024;
@@ -25,50 +24,52 @@ interface Place {
 
 /** For results, arguments and clones. */
 export function snapshotOf(value: unknown): unknown {
-  return isObject(value) ? new Snapshot(null).visit(value, null, "") : value;
+  return isObject(value) ? new Snapshot(false).visit(value, null, "") : value;
 }
 
 /** @throws TypeError if a part of the state cannot be stored. */
-export function snapshotOfState(state: unknown, warnings: Warnings): unknown {
-  const snapshot = new Snapshot(warnings);
+export function snapshotOfState(state: unknown): {
+  readonly next: unknown;
+  readonly visited: ReadonlyMap<object, unknown>;
+} {
+  const snapshot = new Snapshot(true);
   const next = snapshot.visit(state, null, "");
-  snapshot.findUnvisitedAliases();
-  return next;
+  snapshot.refuseUnvisitedAliases();
+  return { next, visited: snapshot.places };
 }
 
 class Snapshot {
-  /** Null unless the value is a state. */
-  readonly #warnings: Warnings | null;
-  readonly #places = new Map<object, Place>();
+  readonly #isState: boolean;
+  readonly places = new Map<object, Place>();
   /** Visited drafts whose stored parent is unchanged, and so still has them. */
   readonly #borrowed: Draft[] = [];
 
-  constructor(warnings: Warnings | null) {
-    this.#warnings = warnings;
+  constructor(isState: boolean) {
+    this.#isState = isState;
   }
 
   visit(value: unknown, parent: Place | null, key: unknown): unknown {
     if (!isObject(value)) return value;
     const place: Place = { parent, key };
-    const first = this.#places.get(value);
+    const first = this.places.get(value);
     if (first !== undefined) {
       if (first.result === undefined) throw new TypeError("a state, result or argument cannot contain itself");
-      if (!isLeaf(value) && !Object.isFrozen(value)) this.#warnOfAlias(keysTo(first), keysTo(place));
+      if (this.#isState && !isLeaf(value) && !Object.isFrozen(value)) throw aliasError(keysTo(first), keysTo(place));
       return first.result;
     }
-    this.#places.set(value, place);
+    this.places.set(value, place);
     const draft = findDraft(value);
     place.result = draft === undefined ? this.#copyOwn(value, place) : this.#copyDraft(draft, place);
     return place.result;
   }
 
-  /** Finds the objects whose other place is within an unchanged part of the state. */
-  findUnvisitedAliases(): void {
+  /** Refuses the objects whose other place is within an unchanged part of the state. */
+  refuseUnvisitedAliases(): void {
     for (const draft of this.#borrowed) {
       const keys = [draft.key];
       for (let holder = draft.parent; holder !== null && !holder.isChanged; holder = holder.parent) {
-        const [place, other] = [this.#places.get(holder.facade), this.#places.get(draft.facade)];
-        if (place !== undefined && other !== undefined) this.#warnOfAlias([...keysTo(place), ...keys], keysTo(other));
+        const [place, other] = [this.places.get(holder.facade), this.places.get(draft.facade)];
+        if (place !== undefined && other !== undefined) throw aliasError([...keysTo(place), ...keys], keysTo(other));
         keys.unshift(holder.key);
       }
     }
@@ -79,13 +80,13 @@ class Snapshot {
     if (draft.parent?.isChanged === false) this.#borrowed.push(draft);
     if (!draft.isChanged) return this.#keep(draft.stored, draft);
     if (content instanceof Overlay) {
-      if (this.#warnings !== null) return this.#copyOverlay(content, place, draft);
+      if (this.#isState) return this.#copyOverlay(content, place, draft);
       content = draft.copy();
     }
     if (content instanceof Set) return this.#copySet(content, place);
     if (content instanceof Map) return this.#copyMap(content, place, draft);
     const copy = shallowCopy(content) as Record<string, unknown>;
-    if (this.#warnings === null && draft.chunks !== undefined) {
+    if (!this.#isState && draft.chunks !== undefined) {
       const keys = Object.keys(copy).filter((key) => draft.parts?.has(key) !== true);
       for (const key of keys) copy[key] = draft.chunks.expand(copy[key]);
     }
@@ -94,9 +95,11 @@ class Snapshot {
     });
     for (const index of draft.deleted ?? []) {
       if (index in copy || !(index < (content as unknown[]).length)) continue;
+      if (this.#isState)
+        throw new TypeError(
+          `the hole at ${pathOf([...keysTo(place), index])} cannot be stored. Use splice, or assign null, instead of delete`,
+        );
       copy[index] = undefined;
-      const text = `has left a hole at ${pathOf([...keysTo(place), index])}, which is stored as undefined. Use splice`;
-      this.#warnings?.add("hole", "", text);
     }
     return copy;
   }
@@ -112,13 +115,13 @@ class Snapshot {
 
   /** Returns the result for a stored value that the method has not changed. */
   #keep<T>(stored: T, draft: Draft | null): T {
-    return this.#warnings === null && draft?.chunks !== undefined ? draft.chunks.expand(stored) : stored;
+    return !this.#isState && draft?.chunks !== undefined ? draft.chunks.expand(stored) : stored;
   }
 
   #copyOwn(object: object, place: Place): object {
     if (isLeaf(object) && !Object.isExtensible(object)) return object;
-    if (this.#warnings !== null) requireStorable(object, place);
-    if (isLeaf(object)) return this.#warnings === null && isSubclassed(object) ? object : copyLeaf(object);
+    if (this.#isState) requireStorable(object, place);
+    if (isLeaf(object)) return !this.#isState && isSubclassed(object) ? object : copyLeaf(object);
     if (!isContainer(object)) return object;
     if (object instanceof Set) return this.#copySet(object, place);
     if (object instanceof Map) return this.#copyMap(object, place, null);
@@ -150,14 +153,12 @@ class Snapshot {
     if (!isObject(result) || !copy.has(result)) return result;
     return shallowCopy((findDraft(key as object)?.chunks?.expand(result) ?? result) as Container);
   }
+}
 
-  #warnOfAlias(one: readonly unknown[], other: readonly unknown[]): void {
-    this.#warnings?.add(
-      "alias",
-      describePath([one[0], other[0]]),
-      `has put one object at both ${pathOf(one)} and ${pathOf(other)}. A state is a tree, so later calls find two separate objects. Store an id or a copy in one of the places`,
-    );
-  }
+function aliasError(one: readonly unknown[], other: readonly unknown[]): TypeError {
+  return new TypeError(
+    `one object cannot be stored at both ${pathOf(one)} and ${pathOf(other)}, because later calls would find two separate objects. Store an id or a structuredClone in one of the places`,
+  );
 }
 
 /** A `Buffer` or a library's date has a JSON form of its own, which a job must keep. */

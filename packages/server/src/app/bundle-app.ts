@@ -1,8 +1,9 @@
 /** Turns the file of an application into the one text that the logs keep (deploy rule 2). */
+import { readFile } from "node:fs/promises";
 import { isBuiltin, type SourceMapPayload } from "node:module";
 import { basename, dirname, join, resolve } from "node:path";
 import { compileFunction } from "node:vm";
-import { CODE_BYTES_MAX, queue, room, RUNNER_MARK, table, typed } from "@quorate/app";
+import { cached, CODE_BYTES_MAX, MISSING, queue, range, room, RUNNER_MARK, table, typed } from "@quorate/app";
 import { QuorateError, reasonOf } from "@quorate/base";
 import { type Bundle, LocalRunner } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node/clock";
@@ -11,20 +12,25 @@ import type { UntypedTable } from "@quorate/sdk";
 import type { BuildFailure, Message, Metafile, Plugin } from "esbuild";
 import { holdPackageFile } from "../package-file.ts";
 import { findEsbuild } from "./find-esbuild.ts";
-import { KeptCode } from "./kept-code.ts";
-import { ignoringSourceMaps, notingConstants } from "./note-constants.ts";
-import { describePlaces } from "./source-places.ts";
+import { describePlaces, insertAll, originsOf } from "./source-places.ts";
 import { startRunner } from "./start-runner.ts";
 
 const ENTRY = "quorate:entry";
 /** The script that precedes each bundle defines `$quorate`. */
-const RUNTIME_SOURCE = "export const { loadApp, queue, refuse, room, table, typed } = $quorate;";
+const RUNTIME_SOURCE =
+  "export const { cached, loadApp, MISSING, queue, range, refuse, room, table, typed } = $quorate;";
 /** `quorate up` bundles on each save, also after its installation has changed. */
 const readRuntime = holdPackageFile("dist/app-runtime.js");
 
 export interface BuiltBundle extends Bundle {
   /** The absolute paths of the application's own files. */
   readonly sources: readonly string[];
+}
+
+interface Build {
+  readonly code: string;
+  readonly map: SourceMapPayload;
+  readonly metafile: Metafile;
 }
 
 /**
@@ -34,11 +40,10 @@ export interface BuiltBundle extends Bundle {
  */
 export async function bundleApp(file: string): Promise<BuiltBundle> {
   const [folder, name] = [dirname(resolve(file)), basename(file)];
-  const plain = await build(folder, name, ignoringSourceMaps, false);
-  const noting = notingConstants(new KeptCode(plain.map, plain.metafile));
-  let built = await bundle(folder, name, noting, false);
+  const plain = await build(folder, name, false);
+  let built = await bundle(folder, plain);
   // Short names make errors harder to read.
-  if (Buffer.byteLength(built.code) > CODE_BYTES_MAX) built = await bundle(folder, name, noting, true);
+  if (Buffer.byteLength(built.code) > CODE_BYTES_MAX) built = await bundle(folder, await build(folder, name, true));
   const runner = new LocalRunner({ code: built.code, startRunner }, createNodeClock());
   const manifest = await runner.load().finally(() => runner.close());
   const loadTables = (): readonly UntypedTable[] => Object.values(runApp(file, plain.code)).filter(isTable);
@@ -48,7 +53,7 @@ export async function bundleApp(file: string): Promise<BuiltBundle> {
 
 /** Runs the file of an application in this process, and returns its exports. */
 export async function importApp(file: string): Promise<Readonly<Record<string, unknown>>> {
-  const { code } = await build(dirname(resolve(file)), basename(file), ignoringSourceMaps, false);
+  const { code } = await build(dirname(resolve(file)), basename(file), false);
   return runApp(file, code);
 }
 
@@ -57,7 +62,7 @@ function isTable(exported: unknown): exported is UntypedTable {
 }
 
 function runApp(file: string, code: string): Readonly<Record<string, unknown>> {
-  const runtime = { queue, refuse, room, table, typed, loadApp: (app: object) => app };
+  const runtime = { cached, MISSING, queue, range, refuse, room, table, typed, loadApp: (app: object) => app };
   try {
     return (compileFunction(code, ["$quorate"]) as (given: object) => Record<string, unknown>)(runtime);
   } catch (cause) {
@@ -66,31 +71,23 @@ function runApp(file: string, code: string): Readonly<Record<string, unknown>> {
   }
 }
 
-async function bundle(
-  folder: string,
-  name: string,
-  noting: Plugin,
-  shortensNames: boolean,
-): Promise<Pick<BuiltBundle, "code" | "sources">> {
-  const { code, map, metafile } = await build(folder, name, noting, shortensNames);
+async function bundle(folder: string, { code, map, metafile }: Build): Promise<Pick<BuiltBundle, "code" | "sources">> {
+  // Only a deploy needs the parser.
+  const { noteVariables } = await import("./note-variables.ts");
   const start = readRuntime().toString() + RUNNER_MARK;
-  const places = describePlaces(code, map, start.split("\n").length, isOwnSource);
+  const notes = noteVariables(code, originsOf(code, map, isOwnSource));
+  const places = describePlaces(code, notes, map, start.split("\n").length, isOwnSource);
   const sources = Object.keys(metafile.inputs).filter(isOwnSource);
-  return { code: start + code + places, sources: sources.map((source) => resolve(folder, source)) };
+  return { code: start + insertAll(code, notes) + places, sources: sources.map((source) => resolve(folder, source)) };
 }
 
-async function build(
-  folder: string,
-  name: string,
-  ownFiles: Plugin,
-  minifyIdentifiers: boolean,
-): Promise<{ readonly code: string; readonly map: SourceMapPayload; readonly metafile: Metafile }> {
+async function build(folder: string, name: string, minifyIdentifiers: boolean): Promise<Build> {
   const esbuild = findEsbuild(join(folder, name));
   try {
     const { outputFiles, metafile } = await esbuild.build({
       absWorkingDir: folder,
       entryPoints: [ENTRY],
-      plugins: [virtualFiles(folder, name), ownFiles],
+      plugins: [virtualFiles(folder, name), ignoringSourceMaps],
       minifyWhitespace: true,
       minifyIdentifiers,
       outfile: "bundle.js",
@@ -129,6 +126,18 @@ async function build(
   }
 }
 
+/** With its own source map, a library could name sources outside of `node_modules`, and would count as the application. */
+const ignoringSourceMaps: Plugin = {
+  name: "without source maps",
+  setup(bundler) {
+    bundler.onLoad({ filter: /\.[cm]?js$/, namespace: "file" }, async ({ path }) => {
+      const text = await readFile(path, "utf8");
+      const contents = text.replaceAll(/(?<=\/[/*][#@] sourceMappingURL)=/gu, " ");
+      return contents === text ? null : { contents, loader: "js" };
+    });
+  },
+};
+
 function virtualFiles(folder: string, name: string): Plugin {
   const entry = `import * as app from ${JSON.stringify(`./${name}`)}; import { loadApp } from "quorate"; export default loadApp(app);`;
   return {
@@ -166,7 +175,7 @@ function describeMistake({ text, location }: Message): string {
     )
     .replace(
       /^No matching export in "quorate:runtime" for import (".*")/u,
-      "An application can import only room, table, queue, typed, refuse, range and MISSING from quorate. Move the code that needs $1 to a file for clients",
+      "An application can import only room, table, queue, typed, cached, refuse, range and MISSING from quorate. Move the code that needs $1 to a file for clients",
     );
   if (location === null || !isOwnSource(location.file))
     return `  ${location?.file.startsWith("quorate:") === false ? `${location.file}: ` : ""}${words}`;

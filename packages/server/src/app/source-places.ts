@@ -18,27 +18,74 @@ interface Places {
 /** Lines and columns count from 1. */
 export type Frame = readonly [line: number, column: number];
 
-/** Returns the last line of a bundle, whose `code` begins in line `firstLine`. */
+/** A text without line breaks that goes into the code after its source map was made. */
+export interface Insertion {
+  readonly offset: number;
+  readonly text: string;
+}
+
+/** @param insertions - in the order of their offsets. */
+export function insertAll(code: string, insertions: readonly Insertion[]): string {
+  const parts = insertions.map(({ offset, text }, at) => code.slice(insertions[at - 1]?.offset ?? 0, offset) + text);
+  return parts.join("") + code.slice(insertions.at(-1)?.offset ?? 0);
+}
+
+/** What the source map says about the offsets of a bundle's code. */
+export interface Origins {
+  /** Whether the code at this offset comes from a file of the application. */
+  isOwn(offset: number): boolean;
+  /** Returns the name in the source of the identifier that begins here, if the bundler has changed it. */
+  nameAt(offset: number): string | undefined;
+}
+
+export function originsOf(code: string, payload: SourceMapPayload, isOwn: (source: string) => boolean): Origins {
+  const map = new SourceMap(payload);
+  const lineStarts = [0, ...Array.from(code.matchAll(/\n/gu), ({ index }) => index + 1)];
+  const find = (offset: number): { readonly source?: unknown; readonly name?: string | undefined } => {
+    const line = lineStarts.findLastIndex((start) => start <= offset);
+    const column = offset - lineStarts[line]!;
+    const entry = map.findEntry(line, column);
+    if (!("originalSource" in entry)) return {};
+    const isExact = entry.generatedLine === line && entry.generatedColumn === column;
+    return { source: entry.originalSource, name: isExact ? (entry as { readonly name?: string }).name : undefined };
+  };
+  return {
+    isOwn(offset) {
+      const { source } = find(offset);
+      return typeof source === "string" && isOwn(source);
+    },
+    nameAt: (offset) => find(offset).name,
+  };
+}
+
+/** Returns the last line of a bundle, whose `code` begins in line `firstLine`, and gets the insertions. */
 export function describePlaces(
   code: string,
+  insertions: readonly Insertion[],
   payload: SourceMapPayload,
   firstLine: number,
   isOwn: (source: string) => boolean,
 ): string {
   const map = new SourceMap(payload);
   const { files, lines }: Places = { files: [], lines: {} };
+  let [lineStart, nextInsertion] = [0, 0];
   for (const [index, text] of code.split("\n").entries()) {
     let [lastFile, lastLine] = [-1, 0];
+    let shift = 0;
     for (const { index: column } of text.matchAll(/[\w$]+|\S/gu)) {
+      for (; (insertions[nextInsertion]?.offset ?? Infinity) <= lineStart + column; nextInsertion++)
+        if (insertions[nextInsertion]!.offset >= lineStart) shift += insertions[nextInsertion]!.text.length;
       const entry = map.findEntry(index, column);
       // After a file with a source map of its own, an entry may have no source.
       const hasSource = "originalSource" in entry && typeof entry.originalSource === "string";
       const isKnown = hasSource && entry.generatedLine === index && isOwn(entry.originalSource);
       if (isKnown && !files.includes(entry.originalSource)) files.push(entry.originalSource);
       const [file, line] = isKnown ? [files.indexOf(entry.originalSource), entry.originalLine + 1] : [-1, 0];
-      if (file !== lastFile || line !== lastLine) (lines[firstLine + index] ??= []).push([column + 1, file, line]);
+      if (file !== lastFile || line !== lastLine)
+        (lines[firstLine + index] ??= []).push([column + shift + 1, file, line]);
       [lastFile, lastLine] = [file, line];
     }
+    lineStart += text.length + 1;
   }
   return PLACES_MARK + JSON.stringify({ files, lines });
 }

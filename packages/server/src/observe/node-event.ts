@@ -88,7 +88,7 @@ export type NodeEvent =
   | { readonly kind: "clock-wrong"; readonly what: string }
   /** A deployed room has written to `console`. */
   | { readonly kind: "room-log"; readonly what: string }
-  /** Deployed code has made a likely mistake, such as putting one object in two places of its state. */
+  /** The deploy in force was bundled by 0.8.0 or earlier, and has code that a new deploy would fail. */
   | { readonly kind: "room-warning"; readonly what: string }
   /** A function of a deployed room needs so much time or memory that its calls run one at a time. */
   | { readonly kind: "method-slow"; readonly what: string }

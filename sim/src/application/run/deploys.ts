@@ -11,11 +11,11 @@ import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 const TRY_MS = 2_000;
 
 /** Throws as a runner would, for instance if `state` uses the clock. */
-export function loadModule(module: object, warn?: (text: string) => void): AppCode {
+export function loadModule(module: object): AppCode {
   return withRoomGlobals(
     0,
     () => 0,
-    () => watchBuiltins(loadApp(module, warn)),
+    () => watchBuiltins(loadApp(module)),
   );
 }
 
@@ -51,19 +51,12 @@ function withDueDates(app: AppCode, onDueDate: DueDateListener): AppCode {
 export class Deploys {
   /** One line for each deploy after the first. */
   readonly lines: string[] = [];
-  /** The likely mistakes of the code, which a node would log. */
-  readonly warnings: string[] = [];
   readonly machines: readonly MachineDefinition<Shape>[];
   readonly #run: ScenarioRun;
   readonly #apps: readonly AppCode[];
 
   constructor(run: ScenarioRun, modules: readonly object[], onDueDate: DueDateListener) {
-    const apps = modules.map((module) =>
-      withDueDates(
-        loadModule(module, (text) => this.warnings.push(text)),
-        onDueDate,
-      ),
-    );
+    const apps = modules.map((module) => withDueDates(loadModule(module), onDueDate));
     const load: LoadCode = (code) => apps[Number(code)]!;
     this.#run = run;
     this.#apps = apps;

@@ -109,7 +109,7 @@ export async function runApplication(
     aimedAtMs: ledger.struck.map(({ atMs }) => atMs),
     struckNames: new Set([...scheduledNames, ...ledger.struck.flatMap(({ names }) => names)]),
     draws: draws.all,
-    warnings: [...(deploys?.warnings ?? []), ...application.leaks.warnings, ...warnings],
+    warnings: [...application.leaks.warnings, ...warnings],
     fileWarning,
     skippedTtls: application.ttls.listEndedBySkips(),
     config,

@@ -31,7 +31,7 @@ export function replaceGlobals(world: World): void {
     (...input: Input): Result => {
       if (shared.isRepeatable)
         throw new TypeError(
-          `"state" and migrations cannot use ${name}, because each read of a room may run them again. Set the value in a method`,
+          `"state", cached functions and migrations cannot use ${name}, because they may run again at any time. Set the value in a method`,
         );
       world.noteChance();
       return draw(...input);
@@ -46,6 +46,13 @@ export function replaceGlobals(world: World): void {
   Math.random = chance("Math.random()", Math.random);
   for (const name of ["log", "info", "debug", "warn", "error", "trace"] as const) console[name] = print;
   console.dir = console.table = (value: unknown): void => print("%O", value);
+  for (const name of ["freeze", "seal"] as const) {
+    const lock = Object[name] as (object: object) => object;
+    Object[name] = ((object: object) => {
+      shared.call?.beforeFreeze(object);
+      return lock(object);
+    }) as never;
+  }
   const replacements = {
     ...Object.fromEntries(Object.entries(FORBIDDEN).map(([name, instead]) => [name, forbid(name, instead)])),
     Date: dateOf(chance("the clock", () => world.dateMs())),
