@@ -44,12 +44,12 @@ export const GUARANTEES: readonly Removal[] = [
   },
   {
     guarantee: "An idempotency key is not ignored",
-    without: "a write that cannot obey its key only warns of it",
+    without: "a write that cannot obey its key ignores it",
     patches: [
       {
         file: "packages/base/src/idempotency-option.ts",
-        anchor: "idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED",
-        replacement: "rule(options)",
+        anchor: ": EXPECTED + advice);",
+        replacement: ': "");',
       },
     ],
     test: "test/cluster/app/idempotency-keys.test.ts",

@@ -10,13 +10,13 @@ export function idempotencyKeyIn(options: unknown): unknown {
 }
 
 /** Returns the signature of a write, whose `options` explain how to repeat it safely. */
-export function asWrite(signature: Signature): Signature {
+export function asWrite(signature: Signature, advice: string = USE_TRANSACT): Signature {
   const { options } = signature;
-  return options === undefined ? signature : { ...signature, options: withoutKey(options) };
+  return options === undefined ? signature : { ...signature, options: withoutKey(options, advice) };
 }
 
-function withoutKey(rule: ArgumentRule): ArgumentRule {
-  return (options) => (idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED + USE_TRANSACT);
+function withoutKey(rule: ArgumentRule, advice: string): ArgumentRule {
+  return (options) => (idempotencyKeyIn(options) === undefined ? rule(options) : EXPECTED + advice);
 }
 
 /** @throws QuorateError `BAD_OPTION` if `options` has an idempotency key. */

@@ -195,6 +195,8 @@ test("deletes and locks refuse a key, and change nothing", async (t) => {
     () => whileLeader(q, "c", assert.fail, KEY),
   ];
   for (const call of calls) await assert.rejects(async () => call(), BAD_OPTION, String(call));
+  await assert.rejects(q.lock.withLock("a", assert.fail, KEY), /within q\.transact/);
+  await assert.rejects(q.queue(mails).cancel("greeting", KEY), /a key of its own/);
   for (const store of [q.kv, keys]) assert.equal((await store.get("a")).text, "1");
   assert.deepEqual(await records.get(1), { id: 1 });
   assert.equal((await log.read()).length, 2);

@@ -16,6 +16,9 @@ test("a proclamation by a leader that the log has replaced is refused by the log
 });
 
 test("the name of an election has 1 to 256 characters", () => {
-  for (const length of [1, 256]) election("x".repeat(length), null, null);
-  for (const length of [0, 257]) assert.throws(() => election("x".repeat(length), null, null), { code: "BAD_OPTION" });
+  const clock = new TestClock();
+  const caller = new TestCaller(new LogOfOne(), clock, 1);
+  const named = (length: number) => election("x".repeat(length), caller, lock(caller, clock));
+  for (const length of [1, 256]) named(length);
+  for (const length of [0, 257]) assert.throws(() => named(length), { code: "BAD_OPTION", message: /name must be/u });
 });

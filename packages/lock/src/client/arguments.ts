@@ -1,4 +1,4 @@
-import { argument, type Signature } from "@quorate/base";
+import { argument, asWrite, type Signature } from "@quorate/base";
 import { CALL_OPTIONS, READ_OPTIONS } from "@quorate/machine";
 import {
   DELAY_MS_MAX,
@@ -32,6 +32,8 @@ const acquireOptions = options({
   permits: knownFields({ take: permitCount, of: permitCount }),
   value,
 });
+const WORK_IN_TRANSACT =
+  "Remove it. So that the work under the lock takes effect once, do it within q.transact(run, { idempotencyKey, request })";
 const oneLeader: argument.ArgumentRule = (given) => (given === false ? "" : "absent, because only one client leads");
 
 export const LOCK_CLIENT_ARGUMENTS: Signature = {
@@ -52,9 +54,9 @@ export const CAMPAIGN_ARGUMENTS: Signature = {
 
 /** Argument checks for each method of `LockClient`. */
 export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
-  acquire: { names, options: acquireOptions },
-  tryAcquire: { names, options: acquireOptions },
-  withLock: { names, work: callback, options: acquireOptions },
+  acquire: asWrite({ names, options: acquireOptions }, WORK_IN_TRANSACT),
+  tryAcquire: asWrite({ names, options: acquireOptions }, WORK_IN_TRANSACT),
+  withLock: asWrite({ names, work: callback, options: acquireOptions }, WORK_IN_TRANSACT),
   describe: { name, options: options(READ_OPTIONS) },
   list: {
     options: options({

@@ -78,12 +78,13 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
         operations: argument.listOf(argument.fields({})),
       }),
     }),
-    cancel: { key: KEY_RULE, options: argument.options(CALL_OPTIONS) },
+    cancel: asWrite({ key: KEY_RULE, options: argument.options(CALL_OPTIONS) }, USE_OWN_KEYS),
     work: { handle: argument.callback, options: argument.anything },
     retryFailed: asWrite({ options: argument.options(CALL_OPTIONS) }),
   });
 }
 
+const USE_OWN_KEYS = "Remove it. So that a repetition cannot cancel a later job, give each job a key of its own";
 const KEY_RULE = argument.text(1, 200);
 const WORK_OPTIONS = argument.options({
   concurrency: argument.wholeNumber(1, 10_000),

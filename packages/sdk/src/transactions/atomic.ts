@@ -102,6 +102,8 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
   const atomic: Atomic = {
     call(room: Transactional<unknown, unknown, unknown>, command: unknown, options?: { readonly expect?: unknown }) {
       argument.checkArguments("atomic.call", CALL_ARGUMENTS, arguments);
+      if (options !== undefined && "expect" in options && options.expect === undefined)
+        throw misuse("atomic.call: expect is undefined. To accept any result, leave the option out.");
       const expected = options?.expect === undefined ? {} : { expected: encodeWithMaps(options.expect) };
       return add(commands, [{ ...plan("call", room, [command])[0]!, ...expected }]);
     },
