@@ -136,6 +136,7 @@ testModel("the recipes keep the promises of their pages", {
     "a failed job is put back and runs",
     "a client closes while it runs several functions",
   ],
+  examples: { "each call of a periodic job comes early": { commands: [["oncePerEarly", "returns"]] } },
   start: startRecipes,
   client: { sessionTtlMs: SESSION_TTL_MS },
 });

@@ -243,6 +243,13 @@ testModel("transactions over rooms and keyspaces in several groups are strictly 
     "a caller vanishes during its commit",
   ],
   examples: {
+    "an idempotency key comes again with its request, and with another": {
+      commands: [
+        ["transact", [], false, "1"],
+        ["transact", [], false, "1"],
+        ["transact", [["write", ["stock/", "deleteRange", { prefix: "" }, {}]]], false, "1"],
+      ],
+    },
     "a range without keys is read after a write around it": {
       commands: [
         [
