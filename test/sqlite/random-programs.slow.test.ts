@@ -231,7 +231,7 @@ test(
       const options = {
         retry: false,
         foreignKeys: random() < 0.8,
-        ...(random() < 0.3 && { idempotencyKey: `${round}` }),
+        ...(random() < 0.3 && { idempotencyKey: `${round}`, request: statements }),
       };
       async function work(tx) {
         const answers = [];
