@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import fc from "fast-check";
 import { Kysely, sql, SqliteDialect } from "kysely";
-import { kyselyDialect, openDrizzle, sqlCommand } from "../../packages/sqlite/src/index.ts";
+import { drizzleMigrator, kyselyDialect, openDrizzle, sqlCommand } from "../../packages/sqlite/src/index.ts";
 import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
@@ -82,6 +82,37 @@ test("no call, read, transaction or migration turns a missing value into NULL", 
   await db.run("UPDATE users SET phone = ?", [null]);
   assert.equal(await phoneOf(db), null);
 });
+
+test(
+  "the methods of a database and its adapters refuse unknown options and surplus arguments",
+  NEEDS_SQLITE,
+  async (t) => {
+    const [db] = (await startReplicas(t, SCHEMA)).replicas;
+    const DELETE = "DELETE FROM users";
+    const rows = [
+      { call: db.run, values: [DELETE, [], {}] },
+      { call: db.exec, values: [DELETE, {}] },
+      { call: db.transaction, values: [[[DELETE]], {}] },
+      { call: db.transaction, values: [(tx) => tx.run(DELETE), {}] },
+      { call: (...values) => db.transaction((tx) => tx.run(...values)), values: [DELETE, [], undefined] },
+      { call: db.read, values: ["SELECT 1", [], {}] },
+      { call: db.readLocal, values: ["SELECT 1", [], undefined] },
+      { call: db.migrate, values: [[{ name: "a", up: DELETE }], {}] },
+      { call: db.close, values: [undefined] },
+      { call: openDrizzle, values: [db, drizzle, {}] },
+      { call: kyselyDialect, values: [db, SqliteDialect, {}] },
+      { call: drizzleMigrator, values: [db, undefined] },
+    ];
+    for (const [row, { call, values }] of rows.entries())
+      for (const given of [values.slice(0, -1), values])
+        await assert.rejects(
+          async () => call(...given, { dryRun: true }),
+          { ...BAD_OPTION, message: /dryRun/u },
+          `row ${row}`,
+        );
+    assert.equal(await phoneOf(db), "555");
+  },
+);
 
 test("a migration with an unknown field is refused", NEEDS_SQLITE, async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
