@@ -16,6 +16,9 @@ const MAY_BE_EMPTY: ReadonlySet<string> = new Set([
   "--write <prefix>",
 ]);
 
+/** Without these options, a node may serve everybody. So an empty variable or a null does not count as "not set". */
+export const GUARDS: readonly string[] = ["tokens", "tls", "config"];
+
 /** Whether an empty text is a valid value of an option. */
 export function mayBeEmpty(option: Option): boolean {
   return MAY_BE_EMPTY.has(option.flags);

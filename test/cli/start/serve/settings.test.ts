@@ -84,6 +84,7 @@ test("a wrong setting is refused with its place and the reason", async () => {
     [`{"id": 1,\n"peer": 7}`, /quorate\.json, line 2, "peer": .* unknown\. Write "peers"/],
     [{ id: 1, auth: true }, /"auth" is unknown/],
     [{ id: 1, tokens: "" }, /"tokens": must not be empty/],
+    [{ id: 1, tokens: null }, /"tokens": must be text or a number, not null/],
     [{ id: 5_000 }, /quorate\.json, line 1, "id": "5000": not a whole number from 1 to 1023/],
     [{ id: 1, data: ["a", "b"] }, /"data": must be text or a number, not a list/],
     [{ id: 1, data: true }, /"data": must be text or a number, not true/],

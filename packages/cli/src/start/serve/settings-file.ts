@@ -1,9 +1,9 @@
 import type { Option } from "commander";
 
 import { readTextFile } from "@quorate/io";
-import { converted, fields, nullish, Numeral, readJson, type Refuse, shown, unknown } from "@quorate/io/json";
+import { converted, fields, nullish, Numeral, optional, readJson, type Refuse, shown, unknown } from "@quorate/io/json";
 
-import { mayBeEmpty } from "../../shared/missing-values.ts";
+import { GUARDS, mayBeEmpty } from "../../shared/missing-values.ts";
 import { parseSetting } from "../../shared/options.ts";
 
 /** Flags that take several values, which the file may have as a list or an object. */
@@ -24,7 +24,10 @@ export function readSettings(
     const setting = converted(unknown(), (value, refuse) =>
       isWanted(option.attributeName()) ? settingOf(option, value, refuse) : null,
     );
-    return [option.attributeName(), nullish(setting)] as const;
+    return [
+      option.attributeName(),
+      GUARDS.includes(option.attributeName()) ? optional(setting) : nullish(setting),
+    ] as const;
   });
   return readJson({ file, text: readTextFile(file) }, fields(Object.fromEntries(schemas)));
 }

@@ -1,12 +1,11 @@
 import type { Command, Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
+import { GUARDS } from "../../shared/missing-values.ts";
 import { parseSetting } from "../../shared/options.ts";
 
 /** The option with the path of the settings file. */
 const CONFIG_OPTION = "config";
-/** An empty variable counts as unset, except for these options: without them, the node may serve everybody. */
-const GUARDS: readonly string[] = ["tokens", "tls", CONFIG_OPTION];
 
 /** Text at the end of the help of a command that uses {@link completeOptions}. */
 export const SETTINGS_HELP = `
