@@ -36,7 +36,8 @@ test("SQL is refused exactly if SQLite would bind NULL to one of its parameters"
     try {
       row = statement.get(...(Array.isArray(values) ? values : [values]));
     } catch (error) {
-      return void assert.match(error.message, /out of range|Unknown named parameter/u);
+      assert.match(error.message, /out of range|Unknown named parameter/u);
+      return;
     }
     verdicts.add(row.includes(null));
     if (row.includes(null)) assert.throws(() => sqlCommand([[text, values]]), BAD_OPTION);

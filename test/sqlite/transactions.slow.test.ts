@@ -171,7 +171,10 @@ test("an idempotency key needs a request, and is refused for another one", NEEDS
     replicas.map((each, cents) => each.transaction(deposit, { idempotencyKey: "k", request: { to: "ann", cents } })),
   );
   const cents = ends.findIndex(({ status }) => status === "fulfilled");
-  assert.deepEqual(ends.map(({ reason }) => reason?.code).sort(), ["REFUSED", "REFUSED", undefined]);
+  assert.deepEqual(
+    ends.toSpliced(cents, 1).map(({ reason }) => reason?.code),
+    ["REFUSED", "REFUSED"],
+  );
   const repeat = (request) => db.transaction(() => assert.fail("it must not run"), { idempotencyKey: "k", request });
   assert.equal(await repeat({ cents, to: "ann" }), 1);
   await assert.rejects(repeat("refund"), { ...REFUSED, message: /another request/u });

@@ -27,7 +27,7 @@ export const STORED_VALUES_RULE: argument.ArgumentRule = (values) => {
 export const VALUES_RULE: argument.ArgumentRule = (values) => {
   for (const [key, value] of Array.isArray(values) || isNamed(values) ? entriesOf(values) : []) {
     if (value === undefined || Number.isNaN(value))
-      return `complete, but the value at ${JSON.stringify(key)} is ${value}. For NULL, pass null`;
+      return `complete, but the value at ${JSON.stringify(key)} is ${value === undefined ? "undefined" : "NaN"}. For NULL, pass null`;
     if (typeof value === "string" && /\p{Surrogate}/u.test(value))
       return `well-formed, but the text at ${JSON.stringify(key)} has half a surrogate pair. Pass text.toWellFormed()`;
   }
