@@ -6,11 +6,11 @@
  * - The digest of the request has a key of its own. It is written in the same transaction, with the same lifetime.
  * - A result without a digest matches every request.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
 import { withSortedFields } from "@quorate/app";
 import { decodeCbor, encodeCbor, reasonOf, sameBytes } from "@quorate/base";
 import type { KeyspaceInTransaction } from "@quorate/kv";
 import { refusedError } from "@quorate/machine";
+import { digestBytes } from "../hash-text.ts";
 import { misuse } from "../transactions/arguments.ts";
 import { requestKeyOf, storedKeyOf } from "./idempotency-key.ts";
 import type { TransactOptions } from "./transaction.ts";
@@ -62,7 +62,7 @@ export async function runOnce<T>(
 function digestRequest(request: unknown): Uint8Array {
   try {
     // The first encoding refuses a cycle, in which sorting would not end.
-    return sha256(encodeCbor(withSortedFields(decodeCbor(encodeCbor(request)))));
+    return digestBytes(encodeCbor(withSortedFields(decodeCbor(encodeCbor(request)))));
   } catch (error) {
     throw misuse(`transact: request must be plain data, as in ${REQUEST_EXAMPLE}. ${reasonOf(error)}`);
   }
