@@ -21,8 +21,12 @@ for (const [name, rule, good, bad] of [
   ["listOf", listOf(text(), 1, 2), [["a"], ["a", "b"]], [[], ["a", "b", "c"], ["a", 1], "a"]],
   ["anyOf", argument.anyOf(flag, text()), [true, "a"], [1]],
   ["fields", fields({ a: flag }), [{ a: true, other: 1 }], [{}, { a: 1 }]],
-  ["options", argument.options({ a: flag }), [undefined, {}, { other: 1 }], [{ a: 1 }, null, [], 1]],
-  ["exactOptions", argument.exactOptions({ a: flag }), [undefined, { a: true }], [{ a: 1 }, { other: 1 }]],
+  [
+    "options",
+    argument.options({ a: flag }),
+    [undefined, {}, { other: undefined }],
+    [{ a: 1 }, { other: 1 }, null, [], 1],
+  ],
 ] as const) {
   test(`the rule ${name} accepts values up to its limits, and no others`, () => {
     assert.deepEqual(

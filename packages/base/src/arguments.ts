@@ -178,11 +178,6 @@ export function exactFields(rules: Signature): ArgumentRule {
   };
 }
 
-/** Like {@link exactFields}, but the object and each of its fields may be left out. */
-export function exactOptions(rules: Signature): ArgumentRule {
-  return optional(exactFields(allOptional(rules)));
-}
-
 /**
  * Checks the arguments of a public function. Call it before the function has any effect.
  *

@@ -81,8 +81,22 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   },
   "guide/queues 0": { prints: lines("You owe 100", "{ owed: 101 }") },
   "guide/queues 1": { prints: lines("true", "false") },
-  "guide/applications 1": { prints: lines("300", "false") },
-  "guide/tables 0": { prints: lines("order", "2") },
+  "guide/applications 1": {
+    prints: lines("300", "false"),
+    edit: {
+      why: "a key needs a request",
+      from: '{ idempotencyKey: "request 1" }',
+      to: '{ idempotencyKey: "request 1", request: "invoice" }',
+    },
+  },
+  "guide/tables 0": {
+    prints: lines("order", "2"),
+    edit: {
+      why: "bounds need range",
+      from: '{ lt: new Date("2030-01-07") }',
+      to: '(await import("quorate")).range({ lt: new Date("2030-01-07") })',
+    },
+  },
   "guide/transactions 0": { prints: lines("1") },
   "guide/leader-election 0": { prints: lines("this process leads"), isEndless: true },
   "guide/live-config 0": { prints: lines("grey") },

@@ -78,8 +78,8 @@ export const deployBugs: readonly Mutant[] = [
   ]),
   bug("230", "deploys", ["U8"], "The result of an idempotency key is not stored.", [
     "sdk/src/app/once.ts",
-    "if (stored !== null) return",
-    "if (stored !== null && stored.value.length === 0) return",
+    "if (found >= 0) {",
+    "if (found >= 0 && entries[found]!.value.length === 0) {",
   ]),
   bug("231", "deploys", ["U9", "X3"], "An outcome applies to any state of its room.", [
     APPLY,
