@@ -34,7 +34,7 @@ for (const [what, call, message] of [
   ["an unknown option of the suite", () => machineSuite(sum, { command, run: 1 }), /"runs" in place of "run"/],
   ["a suite without runs", () => machineSuite([sum], { sum: { command, runs: 0 } }), /runs is a whole number/],
   ["a watch that the suite would replace", () => machineSuite(keyed(sum), { command, watch: command }), /Remove/],
-]) {
+] as const) {
   test(`${what} is refused`, () => assert.throws(call, { code: "BAD_OPTION", message }));
 }
 

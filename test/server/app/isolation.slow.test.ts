@@ -181,6 +181,13 @@ test("a cached function computes each result once, and forgets what a failed cal
   await assert.rejects(app.call("r/a", "m2"), { message: /cached functions .* cannot use the clock/ });
 });
 
+test("a call that throws a constant does not fail the next one", async (t) => {
+  const constants = "class Missing extends Error {} const MISS = new Missing();";
+  const app = await start(t, [{ code: "throw MISS" }, { code: "return 1" }], constants);
+  await assert.rejects(app.call("r/a", "m0"), { message: /^fault: .*app.ts/ });
+  assert.equal(await app.call("r/b", "m1"), 1);
+});
+
 test("code that keeps nothing between calls works, and so do the caches of libraries", async (t) => {
   const constants = `import lazy from "lazy"; const WORD = /\\w+/g, format = new Intl.NumberFormat(), STACK = [];
     const counter = (n = 0) => () => ++n; class Sum { #n = 0; add(n) { return (this.#n += n); } } let depth = 0;`;

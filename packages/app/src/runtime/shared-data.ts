@@ -190,6 +190,8 @@ export class SharedData implements CallHooks {
 
   #isOwn(object: object): boolean {
     if (typeof object === "function") return this.#own.has(object);
+    // The runner adds the file and line to the message of an error that a call throws.
+    if (object instanceof Error) return false;
     return isContainer(object) ? !isDefinition(object) : this.#own.has(Object.getPrototypeOf(object));
   }
 }
