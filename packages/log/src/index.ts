@@ -75,6 +75,7 @@ export type {
   Details as AuditDetails,
   DetailsWanted as AuditDetailsWanted,
   FaultMessage,
+  Ruling,
   Progress as ApplyProgress,
   LentBytes,
   StateDigest,

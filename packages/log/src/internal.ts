@@ -27,7 +27,7 @@ export { segmentKeyOf, readWrittenRecords } from "./wal/written-records.ts";
 export { type SegmentKey } from "./wal/format.ts";
 export { readWholeFile, replaceFile } from "./disk/whole-file.ts";
 export { random48Bits } from "./host/keyed-random.ts";
-export { type Ruling, RULING_STATES } from "./transport/fault-messages.ts";
+export { RULING_STATES } from "./transport/fault-messages.ts";
 export { FIRST_TIMELINE, isSameTimeline } from "./host/timeline.ts";
 export type { GroupReplica } from "./replica/group-replica.ts";
 export type { Inspector } from "./replica/inspector.ts";

@@ -150,7 +150,8 @@ const create = (disk, path) =>
 
 const CHANGES = {
   write: (file, done) => file.write(0, [Uint8Array.of(1)], done),
-  writeThrough: (file, done) => file.writeThrough(0, createNodeDisk("").buffer(512).subarray(0, 512).fill(1), done),
+  writeThrough: (file, done) =>
+    file.writeThrough(0, createNodeDisk(folder()).buffer(512).subarray(0, 512).fill(1), done),
   sync: (file, done) => file.sync(done),
   truncate: (file, done) => file.truncate(0, done),
 };
