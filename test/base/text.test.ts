@@ -44,6 +44,7 @@ test("durations are read as people write them, or not at all", () => {
 
 test("sizes and durations are shown in few characters", () => {
   assert.deepEqual([0, 1_023, 1_536, 3 * 2 ** 30].map(showBytes), ["0 B", "1023 B", "1.5 KiB", "3 GiB"]);
+  assert.equal(showBytes(Infinity), "Infinity B");
   const shown = {
     "0 s": -5,
     "0.4 s": 400,

@@ -54,11 +54,13 @@ class MethodsModel {
   /** Returns the message of the failure, if the call must fail. */
   #runPlainly(before, method) {
     if (method.ending === "throw") return /on purpose/u;
-    if (method.ending === "pollute") return /cannot change Object/u;
     const [c, own] = [{ state: treeOf(before) }, createDefault()];
-    const answers = runMethod(c, method, own);
+    const pollutes = method.ending === "pollute";
+    const answers = runMethod(c, pollutes ? { ...method, ending: "return" } : method, own);
     const objects = objectsOf(c.state);
     const isAliased = hasAlias(c.state);
+    // The state is checked before the built-in objects.
+    if (pollutes) return isAliased ? /one object cannot be stored at both/u : /cannot change Object/u;
     if (!_.isEqual(own, createDefault())) this.#run.hit(DEFAULT);
     if (objects.some((object) => !_.isPlainObject(object) && (-1) in object)) {
       this.#run.hit(LOST);

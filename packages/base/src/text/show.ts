@@ -12,9 +12,9 @@ const humanize = humanizeDuration.humanizer({
   languages: { short: { d: () => "d", h: () => "h", m: () => "min", s: () => "s" } },
 });
 
-/** Returns a size such as `12.3 MiB`. */
+/** Returns a size such as `12.3 MiB`. A limit may be Infinity, at which `filesize` throws. */
 export function showBytes(bytes: number): string {
-  return filesize(bytes, { standard: "iec", round: 1 });
+  return Number.isFinite(bytes) ? filesize(bytes, { standard: "iec", round: 1 }) : `${bytes} B`;
 }
 
 /** Returns a duration in at most two units, such as `2.5 s` or `1 h 30 min`. A negative one counts as 0. */

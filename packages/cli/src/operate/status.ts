@@ -271,7 +271,14 @@ function slowNodesIn(answers: readonly NodeAnswer[]): readonly string[] {
 
 function memoryProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
   return answers.flatMap((answer) => {
-    const { node, memory = "ok", memoryBytes, memoryBytesMax, oversizedKeys = 0, groupsPausedForMemory = 0 } = answer;
+    const {
+      node,
+      memory = "ok",
+      memoryBytes = 0,
+      memoryBytesMax = 0,
+      oversizedKeys = 0,
+      groupsPausedForMemory = 0,
+    } = answer;
     const use = `node ${node} uses ${showBytes(Number(memoryBytes))} of ${showBytes(Number(memoryBytesMax))} of memory`;
     const effect = `${memory === "full" ? ", so" : ". At 75 %,"} writes that need more are refused unless the other nodes are a quorum`;
     return [
