@@ -209,7 +209,7 @@ test("the store of an unfinished seed is told to repeat it, which works", async 
 test("a seed from a replica that has missed another seed does not undo it unasked", async (t) => {
   const { q, open } = await start(t);
   const { call, close, store } = await open();
-  await call("a").then(close);
+  await call("a").then(() => close());
   await q.seed("db", listStore(diskOf(["imported"])), { replace: true, laterWrites: "discard" });
   await assert.rejects(q.seed("db", store, { replace: true }), { code: "REFUSED", detail: { laterWrites: 1 } });
   await assert.rejects(q.seed("db", store, { laterWrites: "discard" }), { code: "BAD_OPTION" });
