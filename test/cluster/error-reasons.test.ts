@@ -25,7 +25,7 @@ test("a machine's refusals and errors have no reason, even if they quote Quorate
     const refused = { code: "REFUSED", reason: null };
     await assert.rejects(q.machine(desk).call(words), refused, words);
     await assert.rejects(
-      q.transact((tx) => void tx.in(q.keyed(desks).at("a")).call(words)),
+      q.transact((tx) => tx.in(q.keyed(desks).at("a")).call(words)),
       refused,
       words,
     );

@@ -56,7 +56,7 @@ async function findRefusal(target: object, name: string, values: readonly unknow
     await result?.[Symbol.asyncIterator]?.().next();
     return "NO REFUSAL";
   } catch (error) {
-    return error.code === "BAD_OPTION" ? error.message : `NO REFUSAL, but ${error}`;
+    return error.code === "BAD_OPTION" ? error.message : `NO REFUSAL, but ${String(error)}`;
   }
 }
 

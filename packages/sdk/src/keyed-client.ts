@@ -223,7 +223,6 @@ async function* watchRoomQuery<State, Command, Result, Query, Answer>(
   const read = prepare(name, "query", () => codecs.query.encode({ kind: "ask", key, query }));
   for await (const bytes of watchAnswers(caller, name, { read, prefix: key }, options)) {
     const reply = codecs.answer.decode(bytes);
-    if (reply.kind !== "ask") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
     yield reply.answer;
   }
 }

@@ -29,7 +29,7 @@ const VALUES = {
     date: new Date(0).toISOString(),
     absent: undefined,
     bare: Object.create(null),
-    points: [{ ...new Point() }, null],
+    points: [structuredClone(new Point()), null],
     bytes: Buffer.from("a").toString("base64"),
   }),
 };

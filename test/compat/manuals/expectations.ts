@@ -262,7 +262,6 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
     needs: "three clusters",
     // Its page says to run `repair()` before the first use.
     prelude: `await registers({ name: "plain", stores: sites.map((address) => connect(address)) }).repair();`,
-    prelude: 'await registers({ name: "plain", stores: sites.map((address) => connect(address)) }).repair();',
     edit: {
       why: "its hosts do not exist, and another page has registers of that name",
       from: '["east:7401", "west:7401", "north:7401"].map((address) => connect(address));\nconst status = registers({ name: "status"',

@@ -1,4 +1,3 @@
-import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assertCases, membersOf } from "./fakes.ts";
 import { startReplica } from "./scripted-replica.ts";
