@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/base";
+import { errorWithReason } from "@quorate/base";
 import { attemptDated } from "../../sim/src/scenarios/workloads/dated-call.ts";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 
 test("a missing date is excused only while the clocks disagree, and shortly after", async (t) => {
   const cluster = await startCluster(t, { nodes: 2 });
-  const missing = new QuorateError("NOT_ACTIVE", "not-applied", "the date is not known yet");
+  const missing = errorWithReason("date-unknown", "the date is not known yet");
   const call = () => attemptDated(cluster, () => Promise.reject(missing));
   await assert.rejects(call(), missing);
   cluster.node(2).clocks.jumpWallClock(3_000);
