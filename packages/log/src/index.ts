@@ -79,5 +79,6 @@ export type {
   Progress as ApplyProgress,
   LentBytes,
   StateDigest,
+  Step,
 } from "./transport/fault-messages.ts";
 export type { ReplicaHoldings, Timeline, Timelines } from "./host/timeline.ts";

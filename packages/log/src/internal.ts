@@ -5,7 +5,6 @@ export type { MissingGroup, SavedSnapshot } from "./store/saved-snapshot.ts";
 export type { GroupSummary } from "./wal/group-summary.ts";
 export type { FoundRecord } from "./wal/record-codec.ts";
 export type { WrittenRecords } from "./wal/written-records.ts";
-export type { Step } from "./transport/fault-messages.ts";
 export { withoutSync } from "./disk/lying-disk.ts";
 export { BLOCK_BYTES, SECTOR_BYTES } from "./disk/sector.ts";
 export { checkBatchFits } from "./host/host-options.ts";
