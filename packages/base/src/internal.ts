@@ -33,6 +33,7 @@ export { concatenate } from "./concatenate.ts";
 export { crc32c } from "./crc32c.ts";
 export { describeThrown, reasonOf } from "./describe-thrown.ts";
 export { hasClass, hasCode, isLaterRefusal, isOutage, isUnavailable, lacksRight } from "./error-classes.ts";
+export { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "./file-modes.ts";
 export {
   type Code,
   type CodeEntry,

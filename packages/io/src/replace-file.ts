@@ -3,12 +3,10 @@ import { type FileHandle, link, lstat, open, realpath, rename, rm, stat } from "
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { QuorateError } from "@quorate/base";
+import { PRIVATE_FILE_MODE, QuorateError } from "@quorate/base";
 
 /** Options of {@link replaceFile}. */
 export interface ReplaceOptions {
-  /** Permissions of a file that does not exist yet, before the umask. The default is 0o666. */
-  readonly mode?: number;
   /** Refuses to replace a file that exists. */
   readonly mustBeNew?: boolean;
   /**
@@ -25,7 +23,7 @@ const RETRY_MS = 20;
 
 /**
  * Writes a file under the name `FILE.new`, syncs it, and renames it. Readers, and a crash, see the
- * old content or all of the new one. An existing file keeps its owner and permissions, and a
+ * old content or all of the new one. A new file is private. An existing file keeps its owner and permissions, and a
  * symbolic link keeps pointing to it.
  *
  * @param content - the text, or a function that writes the temporary file.
@@ -87,11 +85,11 @@ async function syncFolder(folder: string): Promise<void> {
 
 /** Never opens an existing name: it may be a link, or belong to another user. */
 async function createTemporary(temporary: string, options: ReplaceOptions): Promise<FileHandle> {
-  const { mode = 0o666, isShared = false, waitMs = 10_000 } = options;
+  const { isShared = false, waitMs = 10_000 } = options;
   if (!isShared) await rm(temporary, { force: true });
   for (let waitedMs = 0; ; waitedMs += RETRY_MS) {
     try {
-      return await open(temporary, "wx", mode);
+      return await open(temporary, "wx", PRIVATE_FILE_MODE);
     } catch (error) {
       if (!isShared || codeOf(error) !== "EEXIST") throw error;
     }

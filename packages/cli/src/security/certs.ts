@@ -39,7 +39,6 @@ No certificate is valid for longer than the authority, which lasts ten years.`;
 
 const REPLACE_AUTHORITY =
   'Make a new one in another --folder, as "Replace the authority" in docs/operating/security.md explains';
-const PRIVATE = { mode: 0o600 };
 
 /** Adds the command `quorate certs`, which makes the certificates of a cluster. */
 export function addCerts(program: Command): void {
@@ -74,9 +73,9 @@ async function makeCerts({ cluster, peers, client, folder, days, renew, json }: 
     if (!renew && existsSync(join(subject.folder, TLS_FILES.cert))) continue;
     const { cert, key } = await makeCertificate(authority, { ...subject, days });
     mkdirSync(subject.folder, { recursive: true, mode: 0o700 });
-    await replaceFile(join(subject.folder, TLS_FILES.key), key, PRIVATE);
-    await replaceFile(join(subject.folder, TLS_FILES.cert), cert, PRIVATE);
-    await replaceFile(join(subject.folder, TLS_FILES.ca), authority.cert, PRIVATE);
+    await replaceFile(join(subject.folder, TLS_FILES.key), key);
+    await replaceFile(join(subject.folder, TLS_FILES.cert), cert);
+    await replaceFile(join(subject.folder, TLS_FILES.ca), authority.cert);
     newFolders.push(subject.folder);
   }
   if (json) return printJson({ made: newFolders });
@@ -93,8 +92,8 @@ async function readOrCreateAuthority(folder: string, cluster: string, days: numb
   if (!existsSync(certFile)) {
     const created = await makeAuthority(cluster);
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    await replaceFile(keyFile, created.key, PRIVATE);
-    await replaceFile(certFile, created.cert, PRIVATE);
+    await replaceFile(keyFile, created.key);
+    await replaceFile(certFile, created.cert);
     return created;
   }
   const refuse = (why: string, cause?: unknown): QuorateError =>

@@ -113,5 +113,5 @@ export function changeTokens(file: string, change: (content: Tokens) => Tokens):
     const { tokens, removed } = change(content);
     return `${JSON.stringify({ ...content, tokens, removed: removed.length > 0 ? removed : undefined }, null, 2)}\n`;
   };
-  return replaceFile(file, (handle) => handle.writeFile(changedText()), { mode: 0o600, isShared: true });
+  return replaceFile(file, (handle) => handle.writeFile(changedText()), { isShared: true });
 }
