@@ -30,13 +30,13 @@ test("a write that fails leaves the old file and nothing else", async () => {
 });
 
 test("the file keeps its permissions, its owner and the links to it", async () => {
-  await replaceFile(file, "old", { mode: 0o600 });
+  await replaceFile(file, "old");
   assert.equal(fs.statSync(file).mode & 0o777, 0o600);
   fs.chmodSync(file, 0o640);
   if (process.getuid?.() === 0) fs.chownSync(file, 65_534, 65_534);
   const { uid, gid, mode } = fs.statSync(file);
   fs.symlinkSync(file, join(folder, "link"));
-  await replaceFile(join(folder, "link"), "new", { mode: 0o600 });
+  await replaceFile(join(folder, "link"), "new");
   const now = fs.statSync(file);
   assert.deepEqual([now.uid, now.gid, now.mode], [uid, gid, mode]);
   assert.deepEqual(contents(), { file: "new", link: "new" });
