@@ -13,7 +13,7 @@ const LOAD_MS_MAX = 1000;
 /** Callers learn within this time that a worker has left. */
 const NOTICE_MS = 20;
 const KEYS = ["k0", "k1", "k2", "k3"];
-const KEY_OF_B = KEYS.find((key) => chooseWorker(["http://a/", "http://b/"], key) === "http://b/");
+const KEY_OF_B = KEYS.find((key) => chooseWorker(["https://a/", "https://b/"], key) === "https://b/");
 const FLAWS = ["throws", "throws late", "hangs", "is denied"];
 
 /** `flaws` can change while the workers run. No worker can load the key "poison". */
@@ -23,7 +23,7 @@ async function setUpFlaws(t) {
   const flaws = new Map<string, string>();
   const loads: string[] = [];
   const startWorker = async (name: string, flaw = "none", idleMs = 300_000) => {
-    const [url, q] = [`http://${name}/`, cluster.connect({ sessionTtlMs: SESSION_MS })];
+    const [url, q] = [`https://${name}/`, cluster.connect({ sessionTtlMs: SESSION_MS })];
     flaws.set(name, flaw);
     const load = async (_state, { key }) => {
       loads.push(name);

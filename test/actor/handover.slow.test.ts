@@ -4,7 +4,7 @@ import { replyCodec } from "../../packages/actor/src/messages.ts";
 import { chooseWorker } from "../../packages/actor/src/rendezvous.ts";
 import { SESSION_MS, setUp } from "./setup.ts";
 
-const [A, B, C] = ["http://a/", "http://b/", "http://c/"];
+const [A, B, C] = ["https://a/", "https://b/", "https://c/"];
 const KEYS = Array.from({ length: 12 }, (_, index) => `k${index}`);
 const KEY_OF_B = KEYS.find((key) => chooseWorker([A, B], key) === B);
 

@@ -34,7 +34,7 @@ test("a restored copy reaches neither the actors nor the services of the origina
   await q.kv.put(`quorate/services/quorate.actors.counters/${url}`, "");
   const counter = q.actor(definition, { send: network.sendFrom(q.process) }).at("k");
   await assert.rejects(counter.call(1000, { timeoutMs: 500 }), { code: "NO_WORKER", message: /another cluster/ });
-  network.listen("http://staging/", q.process, await serveActors(q, [definition], { url: "http://staging/" }));
+  network.listen("https://staging/", q.process, await serveActors(q, [definition], { url: "https://staging/" }));
   assert.equal(await counter.call(1000), 1005);
   assert.equal(await call(0), 5);
 });

@@ -36,7 +36,7 @@ test("Q1: an idle owner with a live session keeps its actors, and other workers 
 test("Q1: the machine refuses every command with an old token", async (t) => {
   const { stored } = await setUp(t);
   const key = stored.at("counters/k");
-  const acquire = { kind: "acquire", worker: "w", url: "http://a/", leaseMs: 1000, replaces: 0 };
+  const acquire = { kind: "acquire", worker: "w", url: "https://a/", leaseMs: 1000, replaces: 0 };
   const { token } = await key.call(acquire);
   await key.call(acquire);
   const call = { caller: "c", number: 1, releasedTo: 0, stampMs: 1 };

@@ -16,7 +16,7 @@ export async function setUp(t, functions = {}, options = {}) {
   const definition = actor({ ...COUNTER, ...functions });
   const errors = [];
   const startWorker = async (name: string, options = {}) => {
-    const url = `http://${name}/`;
+    const url = `https://${name}/`;
     const client = cluster.connect({ sessionTtlMs: SESSION_MS });
     const worker = await serveActors(client, [definition], { url, onError: (error) => errors.push(error), ...options });
     network.listen(url, client.process, worker);

@@ -116,7 +116,7 @@ test("an idle actor is released, and leaves nothing in the cluster unless it has
 test("a caller follows no redirect to a worker that is not announced, and such an owner is replaced", async (t) => {
   const { network, startWorker, startCaller, stored } = await setUp(t);
   await startWorker("a");
-  const acquire = { kind: "acquire", worker: "w", url: "http://unannounced/", leaseMs: SESSION_MS, replaces: 0 };
+  const acquire = { kind: "acquire", worker: "w", url: "https://unannounced/", leaseMs: SESSION_MS, replaces: 0 };
   await stored.at("counters/k").call(acquire);
   const urls = new Set();
   const { fateOf } = network;
@@ -124,7 +124,7 @@ test("a caller follows no redirect to a worker that is not announced, and such a
   const { call } = startCaller();
   await assert.rejects(call(1, { timeoutMs: 500 }), { code: "NO_WORKER", message: /is not announced/ });
   assert.equal(await call(1), 1);
-  assert.deepEqual([...urls], ["http://a/"]);
+  assert.deepEqual([...urls], ["https://a/"]);
 });
 
 test("a call waits for the first worker, and ends with its time, its signal or its connection", async (t) => {
@@ -149,11 +149,11 @@ test("bad arguments and requests are refused at once", async (t) => {
   assert.throws(() => q.actor(COUNTER), bad);
   assert.throws(() => q.actor(definition, { headers: { a: "b\r\nc: d" } }), bad);
   assert.throws(() => q.actor(definition, { header: { a: "b" } }), bad);
-  await assert.rejects(serveActors(q, [definition], { url: "http://a/", onerror: console.log }), bad);
+  await assert.rejects(serveActors(q, [definition], { url: "https://a/", onerror: console.log }), bad);
   for (const key of ["", "k".repeat(441), "\ud800"]) assert.throws(() => q.actor(definition).at(key), bad);
-  for (const url of ["a:80", "ftp://a/", "http://user:word@a/"])
+  for (const url of ["a:80", "ftp://a/", "https://user:word@a/"])
     await assert.rejects(serveActors(q, [definition], { url }), bad);
-  await assert.rejects(serveActors(q, [definition, definition], { url: "http://a/" }), bad);
+  await assert.rejects(serveActors(q, [definition, definition], { url: "https://a/" }), bad);
   await assert.rejects(startCaller().call(new (class Order {})()), { code: "BAD_COMMAND" });
   const { worker } = await startWorker("a");
   await assert.rejects(worker.receive(Uint8Array.of(0xa0)), { code: "BAD_COMMAND" });
@@ -162,7 +162,7 @@ test("bad arguments and requests are refused at once", async (t) => {
 
 test("a worker does not start on a cluster without actors", async (t) => {
   const cluster = await startCluster(t, { nodes: 1 });
-  await assert.rejects(serveActors(cluster.connect(), [actor(COUNTER)], { url: "http://a/" }), {
+  await assert.rejects(serveActors(cluster.connect(), [actor(COUNTER)], { url: "https://a/" }), {
     code: "UNKNOWN_MACHINE",
     message: /--actors/,
   });
@@ -181,7 +181,7 @@ for (const [what, isSilent] of [
     const before = await call(1);
     await Promise.all([startWorker("b"), startWorker("c")]);
     const lost = { requestMs: Infinity, replyMs: 1, ...(isSilent ? {} : { resetMs: 1 }) };
-    network.fateOf = (url) => (url === "http://a/" ? lost : PROMPT);
+    network.fateOf = (url) => (url === "https://a/" ? lost : PROMPT);
     const after = await call(1);
     assert.equal(after.sum, 2);
     assert.ok(after.token > before.token);
@@ -200,7 +200,7 @@ test("an owner that other callers keep busy is not replaced for a caller that ca
   const client = cluster.connect();
   const send = network.sendFrom(client.process);
   const walled = client.actor(definition, {
-    send: (url, ...rest) => (url === "http://a/" ? Promise.reject(new Error("no route")) : send(url, ...rest)),
+    send: (url, ...rest) => (url === "https://a/" ? Promise.reject(new Error("no route")) : send(url, ...rest)),
   });
   const failing = assert.rejects(walled.at("k").call(1, { timeoutMs: 3 * SESSION_MS }), { code: "NO_WORKER" });
   for (let round = 0; round < 12; round++) {

@@ -199,7 +199,7 @@ const SERVICES = {
     );
   },
   "a worker of actors": async (q) => {
-    const worker = await serveActors(q, [echo], { url: "http://worker/" });
+    const worker = await serveActors(q, [echo], { url: "https://worker/" });
     await q
       .actor(echo, { send: (_url, request) => worker.receive(request) })
       .at("a")

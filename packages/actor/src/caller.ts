@@ -4,6 +4,7 @@ import {
   decodeCbor,
   forwardAbort,
   isOutage,
+  isUnavailable,
   Knob,
   nextBackoffMs,
   QuorateError,
@@ -13,6 +14,7 @@ import { choosePauseMs, limitWait, pause } from "@quorate/client";
 import { type CallOptions, refusedError } from "@quorate/machine";
 import { type AnyActor, encodeValue, nameActor, storedKeyOf } from "./definition.ts";
 import { type CallReply, MESSAGE_FORMAT, type Refusal, replyCodec, requestCodec } from "./messages.ts";
+import { ISSUE_PASS_TOPIC, passCodec, passRequestCodec } from "./passes.ts";
 import { Reachability } from "./reachability.ts";
 import { chooseWorker } from "./rendezvous.ts";
 
@@ -38,6 +40,7 @@ export interface ActorCallerParts {
   readonly seed: number;
   clusterId(): number | undefined;
   workersOf(actor: string): Promise<WorkerList>;
+  askAnyNode(topic: string, content: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 }
 
 /** Long enough for another worker to take over. */
@@ -46,6 +49,7 @@ export const CALL_TIMEOUT_MS = 30_000;
 const ATTEMPT_EXTRA_MS = 2_000;
 const PAUSE_MS_MIN = 20;
 const PAUSE_MS_MAX = 500;
+const PASS_TIMEOUT_MS = 5_000;
 const OWNERS_MAX = new Knob("actors.ownersMax", 10_000);
 
 /** One call, over all its attempts. */
@@ -70,6 +74,14 @@ interface Call {
   obstacle: { readonly code: Code; readonly reason: string } | null;
 }
 
+/** What a caller has to show to one worker of one kind of actor. */
+interface HeldPass {
+  /** Empty until the worker demands one. */
+  text: string;
+  /** All calls share the request for a new pass. */
+  renewal: Promise<void> | null;
+}
+
 /** Sends the calls of one connection to workers, and repeats them until one answers. */
 export class ActorCaller {
   readonly #parts: ActorCallerParts;
@@ -79,6 +91,8 @@ export class ActorCaller {
   readonly #owners = new Map<string, string>();
   /** By the name of the actor. */
   readonly #reachability = new Map<string, Reachability>();
+  /** By `WorkerList.withdrawn`, so that a pass is dropped with the announcement of its worker. */
+  readonly #passes = new WeakMap<AbortSignal, HeldPass>();
   #lastNumber = 0;
   /** Corrects the wall clock after a worker has refused a stamp. */
   #stampOffsetMs = 0;
@@ -142,9 +156,7 @@ export class ActorCaller {
       if (workers.urls.length > 0) return workers;
       call.obstacle = { code: "NO_WORKER", reason: "No worker is announced. Start one with serveActors." };
     } catch (error) {
-      const code = error instanceof QuorateError ? error.code : "ASSERTION";
-      if (!isOutage(error)) throw callError(call, code, reasonOf(error), error);
-      call.obstacle = { code, reason: reasonOf(error) };
+      noteObstacle(call, error, isOutage(error));
     }
     return null;
   }
@@ -153,6 +165,7 @@ export class ActorCaller {
   async #tryEachWorker(call: Call, workers: WorkerList): Promise<Uint8Array | null> {
     const storedKey = storedKeyOf(call.definition.name, call.key);
     const tried = new Set<string>();
+    const renewed = new Set<string>();
     let wasRestamped = false;
     while (!call.ended.aborted) {
       const untried = workers.urls.filter((url) => !tried.has(url));
@@ -164,7 +177,9 @@ export class ActorCaller {
       if (url === undefined) break;
       const isRepeat = call.isInDoubt;
       call.isInDoubt = true;
-      const reply = await this.#attempt(call, url, isRepeat, workers);
+      const pass = this.#passFor(workers.withdrawn(url));
+      const shown = pass.text;
+      const reply = await this.#attempt(call, url, isRepeat, workers, shown);
       if (reply.kind === "result") {
         if (tried.size > 0 || call.unreachable.size > 0) this.#noteOwner(storedKey, url);
         return reply.result;
@@ -174,6 +189,14 @@ export class ActorCaller {
         this.#restamp(call, reply.stampMs);
         if (wasRestamped) break;
         wasRestamped = true;
+        continue;
+      }
+      if ("needsPass" in reply) {
+        if (renewed.has(url)) {
+          call.obstacle = { code: "NO_WORKER", reason: reply.reason };
+          tried.add(url);
+        } else if (pass.text === shown && !(await this.#renew(call, url, pass))) break;
+        renewed.add(url);
         continue;
       }
       tried.add(url);
@@ -193,7 +216,29 @@ export class ActorCaller {
     return null;
   }
 
-  async #attempt(call: Call, url: string, isRepeat: boolean, workers: WorkerList): Promise<CallReply> {
+  #passFor(announcement: AbortSignal): HeldPass {
+    const pass = this.#passes.get(announcement) ?? { text: "", renewal: null };
+    this.#passes.set(announcement, pass);
+    return pass;
+  }
+
+  /** Returns false if no node can be asked now. Throws if the nodes refuse the caller. */
+  async #renew(call: Call, url: string, pass: HeldPass): Promise<boolean> {
+    const content = passRequestCodec.encode({ actor: call.definition.name, url, holder: "" });
+    pass.renewal ??= this.#parts
+      .askAnyNode(ISSUE_PASS_TOPIC, content, PASS_TIMEOUT_MS)
+      .then((answer) => void (pass.text = passCodec.decode(answer)))
+      .finally(() => (pass.renewal = null));
+    try {
+      await pass.renewal;
+      return true;
+    } catch (error) {
+      noteObstacle(call, error, isUnavailable(error));
+      return false;
+    }
+  }
+
+  async #attempt(call: Call, url: string, isRepeat: boolean, workers: WorkerList, pass: string): Promise<CallReply> {
     const { clock, id: caller } = this.#parts;
     const { definition, key, number, stampMs, message, attemptMs } = call;
     const [oldestOpen = number] = this.#open;
@@ -216,6 +261,7 @@ export class ActorCaller {
       prefers: chooseWorker(reachability.reachable(workers.urls), key) ?? url,
       ...(unreachable === undefined ? {} : { unreachable }),
       ...(clusterId === undefined ? {} : { clusterId }),
+      ...(pass === "" ? {} : { pass }),
     });
     const attempt = new AbortController();
     const stopForwarding = forwardAbort([call.ended, withdrawn], attempt);
@@ -257,6 +303,13 @@ export class ActorCaller {
     this.#owners.set(storedKey, url);
     if (this.#owners.size > OWNERS_MAX.value) this.#owners.delete(this.#owners.keys().next().value!);
   }
+}
+
+/** Ends the call with the error of a request to the cluster, unless waiting may help. */
+function noteObstacle(call: Call, error: unknown, mayWait: boolean): void {
+  const code = error instanceof QuorateError ? error.code : "ASSERTION";
+  if (!mayWait) throw callError(call, code, reasonOf(error), error);
+  call.obstacle = { code, reason: reasonOf(error) };
 }
 
 function callError(call: Call, code: Code, reason: string, cause?: unknown): QuorateError {

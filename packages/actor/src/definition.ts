@@ -73,9 +73,9 @@ export type AnyActor = ActorDefinition<unknown, unknown, unknown, unknown>;
 const TIMEOUT_MS = 10_000;
 const { anything, callback, fields, knownFields, optional, text, wholeNumber } = argument;
 
-const nameRule = argument.pathPart(NAME_LENGTH_MAX);
+export const ACTOR_NAME_RULE: argument.ArgumentRule = argument.pathPart(NAME_LENGTH_MAX);
 const functionRules = {
-  name: nameRule,
+  name: ACTOR_NAME_RULE,
   initial: anything,
   handle: callback,
   load: optional(callback),
@@ -85,7 +85,9 @@ const functionRules = {
 
 export const KEY_RULE: argument.ArgumentRule = text(1, ACTOR_KEY_LENGTH_MAX);
 export const ACTOR_RULE: argument.ArgumentRule = (value) =>
-  fields({ name: nameRule, functions: fields(functionRules) })(value) === "" ? "" : "a value that actor() returned";
+  fields({ name: ACTOR_NAME_RULE, functions: fields(functionRules) })(value) === ""
+    ? ""
+    : "a value that actor() returned";
 
 /**
  * Defines a kind of actor: for each key, one worker at a time handles its messages, and may do I/O.

@@ -5,3 +5,4 @@ export const NAME_LENGTH_MAX = 64;
 export const ACTOR_KEY_LENGTH_MAX = 440;
 export const URL_LENGTH_MAX = 512;
 export const ID_LENGTH_MAX = 64;
+export const PASS_LENGTH_MAX = 128;

@@ -11,7 +11,7 @@ import {
   expectText,
 } from "@quorate/base";
 import { KEY_RULE } from "./definition.ts";
-import { NAME_LENGTH_MAX, URL_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
+import { NAME_LENGTH_MAX, PASS_LENGTH_MAX, URL_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
 import { checkCallId, expectCount } from "./machine/command.ts";
 import type { CallId } from "./machine/results.ts";
 
@@ -34,6 +34,8 @@ export interface CallRequest {
   readonly prefers: string;
   /** The cluster of the caller (actor rule 6). Missing while the caller does not know it. */
   readonly clusterId?: number;
+  /** Proves the caller's right (actor rule 9). Missing until this worker has demanded one. */
+  readonly pass?: string;
 }
 
 export type CallReply =
@@ -54,6 +56,8 @@ export interface Refusal {
    * (actor rule 8).
    */
   readonly activation?: "failed" | "deferred";
+  /** The caller may repeat the call with a new pass (actor rule 9). */
+  readonly needsPass?: true;
 }
 
 export const requestCodec: Codec<CallRequest> = cbor((value) => {
@@ -73,6 +77,7 @@ export const requestCodec: Codec<CallRequest> = cbor((value) => {
     // The probes of 0.8.0 leave it out.
     prefers: expectText(fields.prefers ?? "", URL_LENGTH_MAX),
     ...(fields.clusterId === undefined ? {} : { clusterId: expectCount(fields.clusterId) }),
+    ...(fields.pass === undefined ? {} : { pass: expectText(fields.pass, PASS_LENGTH_MAX) }),
   };
 });
 
@@ -95,6 +100,7 @@ export const replyCodec: Codec<CallReply> = cbor((value) => {
         reason: expectText(fields.reason, VALUE_BYTES_MAX),
         mayBeSaved: checkBoolean(fields.mayBeSaved),
         ...(activation === "failed" || activation === "deferred" ? { activation } : {}),
+        ...(fields.needsPass === true ? { needsPass: true } : {}),
       };
     default:
       throw new TypeError("expected a reply of a worker");

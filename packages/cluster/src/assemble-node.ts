@@ -7,6 +7,7 @@ import { type ClientPort, createClientPort, dialInProcess, type ServedReplica } 
 import { startStep } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { connectFrom, type Quorate } from "@quorate/sdk";
+import { ActorPasses } from "./actor-passes.ts";
 import { type OperatedNode, operatorTopics } from "./groups/operator-topics.ts";
 import { reportEviction } from "./groups/evictions.ts";
 import { NodeDates } from "./dates/node-dates.ts";
@@ -155,6 +156,7 @@ export class AssembledNode {
       this.etcd,
       this.#historyTrimmer,
       new StoppedTimers(context),
+      new ActorPasses(context, options.passSigner, (node) => options.peers.endpoints.has(node)),
       new DiskReport(context, () => this.#host, options.diskBudgetBytes),
     ];
     this.clients = this.#createClientPort();

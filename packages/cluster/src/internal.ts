@@ -11,6 +11,7 @@
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
+export type { PassSigner } from "./actor-passes.ts";
 export { type LocalNode, type LocalState, openLocalState } from "./local-state.ts";
 export { isPassingRefusal, passingRefusal } from "./admin/passing-refusal.ts";
 export { type AssembledNode, assembleNode } from "./assemble-node.ts";

@@ -4,6 +4,7 @@ import type { Disk, Host, HostOptions, Replica, ReplicaOptions, Transport } from
 import type { MachineCall, MachineFault } from "@quorate/machine";
 import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
 import type { RangeLimits, startStep } from "@quorate/placement";
+import type { PassSigner } from "./actor-passes.ts";
 import type { RunnerLimits } from "./deploys/runner-pool.ts";
 import type { GroupMachinesOptions } from "./groups/group-machines.ts";
 import type { Warn } from "./runtime/warnings.ts";
@@ -39,6 +40,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly connectArbiter?: ConnectArbiter;
   /** Returns where the clients of etcd reach this node. Without it, the node does not serve them. */
   readonly etcdUrl?: (() => string) | undefined;
+  /** Without it, the node tells the workers of actors to serve every caller. */
+  readonly passSigner?: PassSigner | undefined;
   readonly groups?: number | undefined;
   readonly leaseMs?: number | undefined;
   readonly repairAfterMs?: number | undefined;

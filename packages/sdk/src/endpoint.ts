@@ -58,7 +58,11 @@ export function nodeEndpointOf(address: string, options: ConnectOptions): string
 
 /** Returns whether an address can be reached only from this machine. */
 export function isLoopback(address: string): boolean {
-  const { host } = parseAddress(address);
+  return isLoopbackHost(parseAddress(address).host);
+}
+
+/** @param host - a name or an IP address, without brackets. */
+export function isLoopbackHost(host: string): boolean {
   return host === "localhost" || host === "::1" || /^127(\.\d{1,3}){3}$/.test(host);
 }
 

@@ -34,6 +34,21 @@ export {
 } from "./live-data.ts";
 export { createProvingDial } from "./proving-dial.ts";
 export { actor, type ActorDefinition, ACTORS_MACHINE, actorsMachine, type Send } from "@quorate/actor";
+export {
+  ACTOR_NAME_RULE,
+  CHECK_PASS_TOPIC,
+  ISSUE_PASS_TOPIC,
+  type PassCheck,
+  passCheckCodec,
+  passCodec,
+  type PassRequest,
+  passRequestCodec,
+  type PassScope,
+  type PassVerdict,
+  passVerdictCodec,
+  serviceOf,
+} from "@quorate/actor";
+export { announcementKey } from "./recipes/service-keys.ts";
 export { type ActorWorker, serveActors } from "./actors/serve-actors.ts";
 export { voidFromOf } from "./registers/marker.ts";
 export { CALL_MS_MAX as REGISTER_CALL_MS_MAX, type Quorums } from "./registers/quorum.ts";

@@ -39,6 +39,7 @@ export type {
   RunnerLimits,
 } from "@quorate/cluster";
 export type { RangeLimits } from "@quorate/placement";
+export { completeKeyspaceGrant } from "./security/keyspace-permissions.ts";
 export { parseRoomGrant } from "./security/room-permissions.ts";
 export { type BuiltBundle, bundleApp, importApp } from "./app/bundle-app.ts";
 export { deployBundle } from "./app/deploy-bundle.ts";

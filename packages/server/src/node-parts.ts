@@ -314,6 +314,7 @@ export class NodeParts {
           ...(token === undefined ? {} : { token }),
           onWarning: (what) => this.#observation.emit({ kind: "nodes-differ", what: `at the arbiter, ${what}` }),
         }),
+      passSigner: this.#security.access?.passSigner,
       etcdUrl: this.#options.etcd === undefined ? undefined : () => this.#etcd?.url ?? "",
       machines,
       skippedRequests,

@@ -30,7 +30,7 @@ export function guardOptionsOf(
 ): NodeOptions {
   const file = cluster.tokensFiles.get(id) ?? new TokensFile(cluster, id, machines);
   cluster.tokensFiles.set(id, file);
-  return { guard: (make) => file.guard(make, clock, true) };
+  return { guard: (make) => file.guard(make, clock, true), passSigner: file.passSigner };
 }
 
 /** The parts of the simulated world that {@link TokensFile} uses. */
@@ -53,7 +53,11 @@ export class TokensFile {
     this.#world = world;
     this.#node = node;
     this.#machines = machines;
-    this.#access = new ClientAccess(CLUSTER, this.#read(), () => world.time.nowMs);
+    this.#access = new ClientAccess(CLUSTER, this.#read(), () => world.time.nowMs, undefined, Uint8Array.of(node));
+  }
+
+  get passSigner(): ClientAccess["passSigner"] {
+    return this.#access.passSigner;
   }
 
   /** Removes all tokens until the returned function is called. */

@@ -100,7 +100,7 @@ const RECIPES: Record<string, Recipe> = {
   actor: {
     async start(process) {
       const { q, signal, network } = process;
-      const url = `http://worker-${q.address}/`;
+      const url = `https://worker-${q.address}/`;
       const worker = await process.copy.serveActors(q, [actorOf(process)], { url, onError: onFailed });
       network.listen(url, q.process, worker);
       signal.addEventListener("abort", () => void worker.close());

@@ -182,7 +182,7 @@ const RECIPES: Record<string, Recipe> = {
   "the worker and the callers of an actor": {
     async run({ q, cluster, name, see, phase, reach }) {
       const network = new WorkerNetwork(cluster.time);
-      const url = "http://worker/";
+      const url = "https://worker/";
       network.listen(url, q.process, await serveActors(q, [echo], { url, onError: assert.ifError }));
       const call = async (caller: VirtualClient) => {
         const one = caller.actor(echo, { send: network.sendFrom(caller.process) }).at(name);

@@ -20,6 +20,7 @@ export interface WorkerContext {
   isAnnounced(actor: string, url: string): Promise<boolean>;
   /** Reads the URLs of the workers of an actor, each with the revision of its announcement. */
   readWorkers(actor: string, signal: AbortSignal): Promise<ReadonlyMap<string, number>>;
+  askAnyNode(topic: string, content: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** Gets the errors of the user's functions, and those that no caller waits for. Must not throw. */
   onError(error: QuorateError): void;
 }

@@ -2,6 +2,7 @@ import { LeaseClock, QuorateError, reasonOf } from "@quorate/base";
 import { type AnyActor, storedKeyOf } from "../definition.ts";
 import { actorsMachine } from "../machine/machine.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
+import { Admission } from "./admission.ts";
 import { Balancer } from "./balancer.ts";
 import type { WorkerContext, WorkerParts } from "./context.ts";
 import { Mailbox, retryReply } from "./mailbox.ts";
@@ -10,6 +11,7 @@ import { Mailbox, retryReply } from "./mailbox.ts";
 export class Worker {
   readonly #parts: WorkerParts;
   readonly #definitions: ReadonlyMap<string, AnyActor>;
+  readonly #admission: Admission;
   readonly #balancers: readonly Balancer[];
   readonly #mailboxes = new Map<string, Mailbox>();
   readonly #pending = new Set<Promise<unknown>>();
@@ -25,6 +27,7 @@ export class Worker {
       track: (work) => this.#track(work),
     };
     this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
+    this.#admission = new Admission(context);
     this.#balancers = definitions.map(({ name }) => new Balancer(this.#parts, name));
   }
 
@@ -39,6 +42,9 @@ export class Worker {
     const definition = this.#definitions.get(request.actor);
     if (definition === undefined)
       return retryReply("NO_WORKER", `The worker at ${this.#parts.url} does not serve the actor "${request.actor}".`);
+    const refusal = await this.#admission.findRefusal(request);
+    if (refusal !== null) return refusal;
+    if (this.#closing.signal.aborted) return this.#closedReply();
     const storedKey = storedKeyOf(definition.name, request.key);
     let mailbox = this.#mailboxes.get(storedKey);
     if (mailbox === undefined) {

@@ -1,8 +1,8 @@
 import { QuorateError } from "@quorate/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
-import { addScope, APP_NAME, SHARED_SCOPE } from "@quorate/sdk";
-import { allowsRequests, type Grants, hashOf, newToken, parseRoomGrant } from "@quorate/server";
+import { ACTOR_NAME_RULE, addScope, announcementKey, APP_NAME, serviceOf, SHARED_SCOPE } from "@quorate/sdk";
+import { allowsRequests, completeKeyspaceGrant, type Grants, hashOf, newToken, parseRoomGrant } from "@quorate/server";
 import { changeTokens, readTokens } from "@quorate/server/tokens-file";
 import type { AppGrants } from "./app-grants.ts";
 import { appNameOf, chooseScope, withScope, withTraces } from "./app-scopes.ts";
@@ -29,6 +29,7 @@ interface AddOptions extends FileOptions {
   readonly writeRoom: readonly string[];
   readonly lock: readonly string[];
   readonly machine: readonly string[];
+  readonly actor: readonly string[];
   readonly all: readonly PrefixRight[];
   readonly metrics: boolean;
   readonly admin: boolean;
@@ -57,8 +58,18 @@ export function addToken(program: Command): void {
     .description("make a token and print it")
     .option("--read <prefix>", "allow reading the keys with this prefix", collect, [])
     .option("--write <prefix>", "allow reading and writing the keys with this prefix", collect, [])
-    .option("--read-keyspace <prefix>", "allow reading keyspaces, by a prefix of NAME/TENANT/KEY", collect, [])
-    .option("--write-keyspace <prefix>", "allow reading and writing keyspaces, by such a prefix", collect, [])
+    .option(
+      "--read-keyspace <prefix>",
+      "allow reading keyspaces, by NAME, NAME/TENANT or NAME/TENANT/PREFIX",
+      collectKeyspaces,
+      [],
+    )
+    .option(
+      "--write-keyspace <prefix>",
+      "allow reading and writing keyspaces, named in the same way",
+      collectKeyspaces,
+      [],
+    )
     .option("--read-log <name>", "allow reading and following this log, and loading its snapshots", collectLogs, [])
     .option("--write-log <name>", "allow reading, appending to, trimming and replicating this log", collectLogs, [])
     .option("--read-room <machine/prefix>", "allow reading the rooms with this prefix", collectRooms, [])
@@ -66,6 +77,7 @@ export function addToken(program: Command): void {
     .option("--lock <prefix>", "allow taking the locks with this prefix", collect, [])
     .option("--all <right>", `give a right for all names: ${PREFIX_RIGHTS.join(", ")}`, collectRights, [])
     .option("--machine <name>", "allow using this state machine of your own", collect, [])
+    .option("--actor <name>", "allow calling the actors of this kind", collectActors, [])
     .option("--metrics", "allow reading the metrics of the nodes (/metrics)", false)
     .option("--app <file>", "allow using the rooms, tables and queues of this application, and schedules", parsePath)
     .option(
@@ -136,6 +148,16 @@ function collectRooms(value: string, earlierValues: readonly string[]): readonly
   return collect(value, earlierValues);
 }
 
+function collectKeyspaces(value: string, earlierValues: readonly string[]): readonly string[] {
+  return collect(completeKeyspaceGrant(value), earlierValues);
+}
+
+function collectActors(name: string, earlierValues: readonly string[]): readonly string[] {
+  const expected = ACTOR_NAME_RULE(name);
+  if (expected !== "") throw new InvalidArgumentError(`not the name of an actor, which is ${expected}`);
+  return collect(name, earlierValues);
+}
+
 function collectLogs(name: string, earlierValues: readonly string[]): readonly string[] {
   const lengthMax = KEYSPACE_NAME_LENGTH_MAX - LOG_KEYSPACES.length;
   if (name === "" || name.length > lengthMax || name.includes("/"))
@@ -162,11 +184,13 @@ async function add(name: string, options: AddOptions): Promise<void> {
     withApp("writeRoom"),
     withApp("lock"),
   ];
+  // The right uses only fields that nodes of 0.8.0 know, so that tokens can get it before an upgrade.
+  const services = options.actor.map(serviceOf);
   const grants: Grants = {
-    read,
+    read: [...read, ...services.map((service) => announcementKey(service, ""))],
     write,
     lock,
-    machines: machine,
+    machines: [...machine, ...services],
     metrics,
     admin,
     ...(readKeyspace.length === 0 ? {} : { readKeyspace }),
@@ -177,7 +201,7 @@ async function add(name: string, options: AddOptions): Promise<void> {
   };
   if (!metrics && !allowsRequests(grants)) {
     throw tokensError(
-      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-log, --write-log, --read-room, --write-room, --lock, --all, --machine, --app, --metrics, --admin or --deploy`,
+      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-log, --write-log, --read-room, --write-room, --lock, --all, --machine, --actor, --app, --metrics, --admin or --deploy`,
     );
   }
   let token = "";

@@ -6,6 +6,7 @@ import {
   CALL_TIMEOUT_MS,
   KEY_RULE,
   type Send,
+  serviceOf,
   type WorkerList,
 } from "@quorate/actor";
 import { argument, onAbort, refuseIdempotencyKey } from "@quorate/base";
@@ -16,7 +17,7 @@ import { sendByFetch } from "./http.ts";
 
 /** Options of `Quorate.actor`. */
 export interface ActorClientOptions {
-  /** Added to each HTTP request to a worker, for instance `authorization`. */
+  /** Added to each HTTP request to a worker, for instance for a proxy. Every announced worker sees them, so do not put a token of the cluster here. */
   readonly headers?: Readonly<Record<string, string>>;
   /** Replaces `fetch`, for client certificates or another transport. The other end is `ActorWorker.receive`. */
   readonly send?: Send;
@@ -60,11 +61,6 @@ const CALL_ARGUMENTS = {
   options: argument.options({ timeoutMs: argument.duration, signal: argument.abortSignal }),
 };
 
-/** The service under which the workers of a kind of actor announce their URLs. */
-export function serviceOf(actor: string): string {
-  return `quorate.actors.${actor}`;
-}
-
 const callers = new WeakMap<KvConnection["client"], ActorCaller>();
 
 export function actorClient<State, Message, Result, Resource>(
@@ -101,7 +97,14 @@ function createCaller(quorate: KvConnection): ActorCaller {
     lists.set(actor, list);
     return list;
   };
-  return new ActorCaller({ clock, seed, id: newId(), workersOf, clusterId: () => clusterOf(quorate.client)?.id });
+  return new ActorCaller({
+    clock,
+    seed,
+    id: newId(),
+    workersOf,
+    clusterId: () => clusterOf(quorate.client)?.id,
+    askAnyNode: (topic, content, timeoutMs) => quorate.client.askNode(null, topic, content, { timeoutMs }),
+  });
 }
 
 /** @param onEnded - called if the list cannot be read, or is no longer kept up to date. */

@@ -1,6 +1,7 @@
 /** Actors over HTTP: a POST with a request in CBOR gets the status 200 and a reply in CBOR. */
 import { REQUEST_BYTES_MAX, type Send } from "@quorate/actor";
 import { argument, concatenate, QuorateError, reasonOf } from "@quorate/base";
+import { isLoopbackHost } from "../endpoint.ts";
 
 const CONTENT_TYPE = "application/cbor";
 /** After these errors, no connection existed. */
@@ -17,6 +18,7 @@ export interface HttpRequest extends AsyncIterable<Uint8Array> {
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   /** Set by middleware that has read the body. */
   readonly body?: unknown;
+  readonly socket?: { readonly remoteAddress?: string | undefined; readonly encrypted?: boolean };
 }
 
 /** The parts of Node's `ServerResponse` that a worker uses. */
@@ -31,6 +33,24 @@ export const URL_RULE: argument.ArgumentRule = (value) => {
   return isValid ? "" : "an http:// or https:// URL of at most 512 characters, without a user name";
 };
 
+const USE_TLS =
+  "Serve the worker with node:https, or behind a proxy with TLS on the same machine, and give it an https:// URL";
+
+/** Over plain HTTP, others on the network could read the messages, and call actors with the passes in them. */
+export function refuseClearText(url: string): void {
+  const { protocol, hostname } = new URL(url);
+  if (protocol === "https:" || isLoopbackHost(hostname.replace(/^\[|\]$/g, ""))) return;
+  const message = `serveActors: ${hostname} can be reached from other machines, and without TLS everybody there could read and forge calls. ${USE_TLS}.`;
+  throw new QuorateError("BAD_OPTION", "not-applied", message);
+}
+
+/** A server may listen on more addresses than its URL names. */
+function isClearText({ socket = {} }: HttpRequest): boolean {
+  // A Unix socket has no address.
+  if (socket.encrypted === true || socket.remoteAddress === undefined) return false;
+  return !isLoopbackHost(socket.remoteAddress.replace(/^::ffff:/i, ""));
+}
+
 /** Answers one HTTP request. Rejects only if the response cannot be written. */
 export async function answerHttp(
   request: HttpRequest,
@@ -44,6 +64,7 @@ export async function answerHttp(
   };
   const refuse = (status: number, why: string): void =>
     answer(status, "text/plain; charset=utf-8", new TextEncoder().encode(`${why}\n`));
+  if (isClearText(request)) return refuse(403, `This worker takes no plain HTTP from other machines. ${USE_TLS}.`);
   if (request.method !== "POST") return refuse(405, "This is a worker for Quorate's actors. It takes only POST.");
   // A page of another origin cannot send this type without asking first.
   if (String(request.headers["content-type"]).split(";")[0]!.trim().toLowerCase() !== CONTENT_TYPE)

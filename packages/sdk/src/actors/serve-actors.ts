@@ -6,6 +6,7 @@ import {
   replyCodec,
   REQUEST_BYTES_MAX,
   requestCodec,
+  serviceOf,
   Worker,
 } from "@quorate/actor";
 import { argument, type AsyncClosable, leasedRunsOf, onAbort, QuorateError, reasonOf, warn } from "@quorate/base";
@@ -14,12 +15,11 @@ import type { Quorate } from "../connection.ts";
 import { CONNECTION_RULE, partsOf } from "../connection-parts.ts";
 import { announce, type Announcement } from "../recipes/discovery.ts";
 import { announcementKey, readService } from "../recipes/service-keys.ts";
-import { serviceOf } from "./actor-client.ts";
-import { answerHttp, type HttpRequest, type HttpResponse, URL_RULE } from "./http.ts";
+import { answerHttp, type HttpRequest, type HttpResponse, refuseClearText, URL_RULE } from "./http.ts";
 
 /** Options of {@link serveActors}. */
 export interface ServeActorsOptions {
-  /** The URL at which callers reach `handler` of this worker, and no other worker. */
+  /** The URL at which callers reach `handler` of this worker, and no other worker. Beyond loopback, it must begin with `https://`. */
   readonly url: string;
   /** An actor without messages is released after this many milliseconds. The default is 300,000. */
   readonly idleMs?: number;
@@ -32,10 +32,11 @@ export interface ServeActorsOptions {
 
 /** A worker. `await using` closes it at the end of the block. */
 export interface ActorWorker extends AsyncClosable {
-  /** The listener for `node:http` or Express. It checks no rights: put your own checks before it. */
+  /** The listener for `node:https`, `node:http` or Express. It refuses plain HTTP from other machines. */
   readonly handler: (request: HttpRequest, response: HttpResponse) => void;
   /**
-   * Takes the body of a request and returns that of the response, for other servers and transports.
+   * Takes the body of a request and returns that of the response, for other servers and transports. Like `handler`, it
+   * checks the rights of the caller. The transport must keep the request secret.
    *
    * @throws QuorateError `BAD_COMMAND` or `TOO_LARGE` if it is no request of a caller.
    */
@@ -72,15 +73,15 @@ const WORKER_ARGUMENTS = {
 /**
  * Makes this process a worker for some kinds of actors, and announces it to their callers.
  *
- * @throws QuorateError `UNKNOWN_MACHINE` if the nodes run without `--actors`.
+ * @throws QuorateError `UNKNOWN_MACHINE` if the nodes run without `--actors`; `BAD_OPTION` for plain HTTP beyond loopback.
  * @example
  * ```ts
  * import { createServer } from "node:http";
  * import { actor, connect, serveActors } from "quorate";
  *
  * const counters = actor({ name: "counters", initial: 0, handle: (count, by: number) => [count + by, count + by] });
- * const worker = await serveActors(connect(), [counters], { url: "http://10.0.0.7:8080/" });
- * createServer(worker.handler).listen(8080, "10.0.0.7");
+ * const worker = await serveActors(connect(), [counters], { url: "http://127.0.0.1:8080/" });
+ * createServer(worker.handler).listen(8080, "127.0.0.1");
  * ```
  */
 export async function serveActors(
@@ -90,6 +91,7 @@ export async function serveActors(
 ): Promise<ActorWorker> {
   argument.checkArguments("serveActors", SERVE_ARGUMENTS, arguments);
   const { url, idleMs = IDLE_MS } = options;
+  refuseClearText(url);
   const { client, kv } = quorate;
   const { clock, newId } = partsOf(quorate);
   const onError = guarded(options.onError ?? warn);
@@ -108,6 +110,7 @@ export async function serveActors(
       isAnnounced: async (actor, other) =>
         (await kv.get(announcementKey(serviceOf(actor), other), { timeoutMs: ANNOUNCEMENT_READ_MS })) !== null,
       readWorkers: (actor, signal) => readService(quorate, serviceOf(actor), { signal, timeoutMs: leaseMs }),
+      askAnyNode: (topic, content, timeoutMs) => client.askNode(null, topic, content, { timeoutMs }),
       onError,
     },
     actors,

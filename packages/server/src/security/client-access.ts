@@ -1,11 +1,23 @@
+import { randomBytes } from "node:crypto";
 import { REASONS } from "@quorate/base";
 import { APP_MACHINE } from "@quorate/app";
+import type { ClientFrame } from "@quorate/client";
+import type { PassSigner } from "@quorate/cluster";
 import { ALL_KEYS, type KeyRights } from "@quorate/etcd";
 import type { Access, CertificateOwner, Rights } from "@quorate/net";
-import { ONCE_KEYSPACE, SCHEDULE_LOCKS, TABLE_KEYSPACES } from "@quorate/sdk";
+import {
+  ACTORS_MACHINE,
+  ISSUE_PASS_TOPIC,
+  ONCE_KEYSPACE,
+  passRequestCodec,
+  SCHEDULE_LOCKS,
+  serviceOf,
+  TABLE_KEYSPACES,
+} from "@quorate/sdk";
 import { ALL_RIGHTS, isDeployFrame, withoutDeploys } from "./deploy-rights.ts";
 import { framePermissions } from "./frame-permissions.ts";
 import { countedPrefixes, coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
+import { createPassSigner } from "./pass-signer.ts";
 import type { NameSet, Permission } from "./permission.ts";
 import { allowsRooms } from "./room-permissions.ts";
 import { SessionQuota } from "./session-quota.ts";
@@ -20,6 +32,7 @@ const OPERATOR_RIGHTS = withoutDeploys(ALL_RIGHTS, "a certificate allows no depl
  * deploy. A client with a token gets the rights of the token alone, even if it also has a certificate.
  */
 export class ClientAccess implements Access {
+  readonly passSigner: PassSigner;
   readonly #cluster: string;
   readonly #nowMs: () => number;
   readonly #countNodes: () => number;
@@ -31,13 +44,16 @@ export class ClientAccess implements Access {
   /**
    * @param nowMs - returns monotonic milliseconds.
    * @param countNodes - returns the number of nodes that admit clients.
+   * @param passKey - the secret with which this process signs passes.
    */
   constructor(
     cluster: string,
     tokens: readonly StoredToken[],
     nowMs: () => number = () => performance.now(),
     countNodes: () => number = () => 1,
+    passKey: Uint8Array = randomBytes(32),
   ) {
+    this.passSigner = createPassSigner(passKey, nowMs, (holder, actor) => this.#mayCall(holder, actor));
     this.#countNodes = countNodes;
     this.#cluster = cluster;
     this.#nowMs = nowMs;
@@ -93,7 +109,7 @@ export class ClientAccess implements Access {
           ? { message, reason: "needs-admin" }
           : { message };
       },
-      narrow: (frame) => (token.admin ? frame : narrowListing(frame, token)),
+      narrow: (frame) => nameHolder(token.admin ? frame : narrowListing(frame, token), hash),
       countSession: (group, number, ttlMs) => token.admin || quota.countSession(group, number, ttlMs, this.#nowMs()),
     };
   }
@@ -123,9 +139,22 @@ export class ClientAccess implements Access {
     return token !== undefined && permissions.every((permission) => allows(token, permission));
   }
 
+  /** @param holder - see `PassRequest`. */
+  #mayCall(holder: string, actor: string): boolean {
+    if (holder === "") return true;
+    const token = this.#tokens.get(holder);
+    return token !== undefined && allows(token, { role: "actor", name: actor });
+  }
+
   #isOperator(owner: CertificateOwner | null): boolean {
     return owner?.cluster === this.#cluster;
   }
+}
+
+/** Ties a requested pass to the token of its connection. Other frames stay as they are. */
+function nameHolder(frame: ClientFrame, holder: string): ClientFrame {
+  if (frame.kind !== "node-request" || frame.topic !== ISSUE_PASS_TOPIC) return frame;
+  return { ...frame, content: passRequestCodec.encode({ ...passRequestCodec.decode(frame.content), holder }) };
 }
 
 function isSame(one: StoredToken, other: StoredToken): boolean {
@@ -144,6 +173,9 @@ export function allows(grants: Grants, permission: Permission): boolean {
       return grants.metrics;
     case "machine":
       return grants.machines.includes(permission.name) || allowsRooms(grants, permission.name, permission.rooms());
+    case "actor":
+      // A worker's token can change the state of every actor anyway.
+      return grants.machines.includes(serviceOf(permission.name)) || grants.machines.includes(ACTORS_MACHINE);
     case "any-lock":
       return grants.lock.length > 0;
     case "lock":
@@ -193,6 +225,8 @@ function describe(permission: Permission): string {
       const rooms = JSON.stringify(`${permission.name}/${use.prefix}`);
       return `${machine}, nor ${use.role === "read" ? "reading" : "writing"} ${rooms} (--${use.role}-room)`;
     }
+    case "actor":
+      return `calling the actor "${permission.name}" (--actor ${permission.name})`;
     case "any-lock":
       return "locks";
     case "metrics":

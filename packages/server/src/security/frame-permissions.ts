@@ -13,7 +13,7 @@ import {
   SESSION_MACHINE,
   turnRequests,
 } from "@quorate/machine";
-import { DATE_TOPIC, GROWTH_TOPIC } from "@quorate/sdk";
+import { CHECK_PASS_TOPIC, DATE_TOPIC, GROWTH_TOPIC, ISSUE_PASS_TOPIC, passRequestCodec } from "@quorate/sdk";
 import { commitPermissions, turnPermissions } from "./commit-permissions.ts";
 import {
   keyspaceCommandPermissions,
@@ -122,7 +122,8 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
       // Every client of keyed machines needs the map. It says which group has which keys.
       if (frame.topic === LOCATE_TOPIC) return lookupPermissions(frame.content);
       if (frame.topic === NAMES_TOPIC) return listingPermissions(frame.content);
-      return ["map", DATE_TOPIC, GROWTH_TOPIC].includes(frame.topic) ? NO_PERMISSIONS : ADMIN;
+      if (frame.topic === ISSUE_PASS_TOPIC) return passPermissions(frame.content);
+      return ["map", DATE_TOPIC, GROWTH_TOPIC, CHECK_PASS_TOPIC].includes(frame.topic) ? NO_PERMISSIONS : ADMIN;
     // A status contains folder names, addresses and errors of the node. A snapshot contains all
     // data. The other two frames change the whole cluster.
     case "status":
@@ -149,6 +150,14 @@ function listingPermissions(content: Uint8Array): readonly Permission[] {
   try {
     namesCodecs.request.decode(content);
     return NO_PERMISSIONS;
+  } catch {
+    return ADMIN;
+  }
+}
+
+function passPermissions(content: Uint8Array): readonly Permission[] {
+  try {
+    return [{ role: "actor", name: passRequestCodec.decode(content).actor }];
   } catch {
     return ADMIN;
   }

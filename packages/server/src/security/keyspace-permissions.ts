@@ -4,6 +4,7 @@ import {
   FLAG_COUNT_ONLY,
   type KeyspaceShape,
   listConditionKeys,
+  LOG_KEYSPACES,
   NAMES_TOPIC,
   namesCodecs,
   parseRoutingKey,
@@ -57,6 +58,15 @@ export function keyspaceSpanPermissions(
 export function locatePermissions(routingKey: string): readonly Permission[] {
   const parsed = parseRoutingKey(routingKey);
   return parsed === null ? ADMIN : [{ role: "tenant", prefix: `${parsed.name}/${parsed.tenant}/` }];
+}
+
+/**
+ * Ends a grant of `NAME` or `NAME/TENANT` with a slash, or `mail/acme` would also cover the tenant `acme2`. A grant for all
+ * keyspaces, tables, logs or tenants stays as it is.
+ */
+export function completeKeyspaceGrant(grant: string): string {
+  const isForAll = ["", TABLE_KEYSPACES, LOG_KEYSPACES].includes(grant);
+  return isForAll || grant.endsWith("/") || grant.split("/").length > 2 ? grant : `${grant}/`;
 }
 
 /** Returns the prefixes of `NAME/TENANT/KEY` that may be read. */

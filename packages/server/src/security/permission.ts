@@ -24,6 +24,8 @@ export type Permission =
    * request, which a token for the whole machine does not need.
    */
   | { readonly role: "machine"; readonly name: string; readonly rooms: () => RoomUse | null }
+  /** To call the actors of one kind. */
+  | { readonly role: "actor"; readonly name: string }
   /** To use at least one lock. It does not matter which one. */
   | { readonly role: "any-lock" }
   /** To read the metrics of a node. */

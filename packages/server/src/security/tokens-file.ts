@@ -16,10 +16,12 @@ import {
   unknown,
 } from "@quorate/io/json";
 
+import { completeKeyspaceGrant } from "./keyspace-permissions.ts";
 import { parseRoomGrant } from "./room-permissions.ts";
 import type { StoredToken } from "./tokens.ts";
 
 const names = nullish(listOf(text), []);
+const keyspaces = optional(listOf(converted(text, (grant) => completeKeyspaceGrant(grant))));
 const rooms = optional(
   listOf(
     converted(text, (grant, refuse) => (parseRoomGrant(grant) === null ? refuse("must be MACHINE/PREFIX") : grant)),
@@ -38,8 +40,8 @@ const TOKEN_FIELDS = {
   sha256,
   read: names,
   write: names,
-  readKeyspace: optional(listOf(text)),
-  writeKeyspace: optional(listOf(text)),
+  readKeyspace: keyspaces,
+  writeKeyspace: keyspaces,
   readRoom: rooms,
   writeRoom: rooms,
   lock: names,

@@ -1,11 +1,11 @@
 import { unwatchFile, watchFile } from "node:fs";
 
-/** Interval for polling each file, in milliseconds. */
-const POLL_MS = 1_000;
+/** A removed token must be refused within a second, and the workers of actors need the other half. */
+const POLL_MS = 500;
 
 /**
- * Calls `changed` within about a second after one of the files has changed. Also calls it once, a
- * second after the start, even without a change: a file may have changed between the caller's last
+ * Calls `changed` within `POLL_MS` after one of the files has changed. Also calls it once, that
+ * long after the start, even without a change: a file may have changed between the caller's last
  * read and the start of the watch.
  *
  * The function polls the files. Notifications of the operating system would miss files that are

@@ -254,7 +254,7 @@ class Workers {
 }
 
 function urlOf(place: number): string {
-  return `http://worker-${place}/`;
+  return `https://worker-${place}/`;
 }
 
 function badFate(random: Random): Fate {
