@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { StoreOperator } from "@quorate/sdk";
+import { sqlCommand } from "../../packages/sqlite/src/index.ts";
 import { Executor } from "../../packages/sqlite/src/commands/executor.ts";
 import { NEEDS_SQLITE, storesOf } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
@@ -337,3 +339,20 @@ test(
     assert.equal(await balance(db), 2);
   },
 );
+
+test("an appended command that fails is reported, and outlasts the replicas in the status", NEEDS_SQLITE, async (t) => {
+  const { replicas, warnings } = await startReplicas(t, BANK);
+  const [db] = replicas;
+  const log = db.client.log("db");
+  await assert.rejects(db.run("SELECT * FROM told"), REFUSED);
+  await log.append(sqlCommand([[ADD]]));
+  await db.client.transact((tx) => tx.in(log).appendAtCommit(sqlCommand([["SELECT * FROM untold"]])));
+  const { index } = await log.end();
+  for (const each of replicas) await each.replica.barrier().then(each.close);
+  assert.deepEqual(
+    warnings.map((text) => text.includes("no such table: untold")),
+    [true, true, true],
+  );
+  const { stores } = await new StoreOperator(log, undefined, {}).status();
+  assert.deepEqual(stores[0].failed, [{ index, message: "no such table: untold" }]);
+});

@@ -199,7 +199,7 @@ test("stored lists that 0.5.0 ran differently are named, and calls follow them d
     await replica.close();
   }
   assert.deepEqual(
-    warnings.map((text) => /entry (\d+) differently.*INSERT/u.exec(text)?.[1]),
+    warnings.flatMap((text) => /entry (\d+) differently.*INSERT/u.exec(text)?.[1] ?? []),
     ["2", "3"],
   );
   assert.deepEqual(
@@ -243,7 +243,7 @@ test("a list after a seed is not named, because 0.5.0 cannot have run it", NEEDS
   await q.seed("db", storeOf("a.db"));
   await q.log("db").append([["INSERT INTO t VALUES (strftime('%s'))"]]);
   await (await open("a.db")).close();
-  assert.deepEqual(warnings, []);
+  assert.doesNotMatch(warnings.join(), /differently/u);
 });
 
 const COUNTER = "CREATE TABLE t (n); INSERT INTO t VALUES (0)";

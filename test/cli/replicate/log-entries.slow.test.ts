@@ -110,12 +110,14 @@ test("a reader follows a store and loads its snapshots, cannot change it, and is
     await reading.barrier();
   }
   const log = reader.log("db");
-  const { index } = await log.end();
+  const { index: savedAt } = JSON.parse((await quorate(["store", "snapshot", "db", "--json"], env)).stdout);
+  const index = await writer.log("db").append("unsaved");
+  await comparing.barrier();
   for (const denied of [
     () => log.append(1),
     () => reader.transact((tx) => tx.in(log).append(1)),
     () => reading.call(1),
-    () => log.trim(index),
+    () => log.trim(savedAt),
     () => reader.log("db2").read(),
     () => writer.log("db2").append(1),
   ])
@@ -126,11 +128,11 @@ test("a reader follows a store and loads its snapshots, cannot change it, and is
   assert.equal(warnings.reader.length, 1, warnings.reader.join("\n"));
   assert.match(warnings.reader[0], /leaves snapshots and comparisons to the others/u);
 
-  assert.match((await run("trim", "db", "--before", `${index}`)).stderr, /belongs to a store/u);
-  assert.deepEqual(JSON.parse((await run("trim", "db", "--before", `${index}`, "--force", "--json")).stdout), {
-    first: index,
+  assert.match((await run("trim", "db", "--before", `${index}`)).stderr, /newest snapshot.*REFUSED/u);
+  assert.deepEqual(JSON.parse((await run("trim", "db", "--before", `${savedAt}`, "--json")).stdout), {
+    first: savedAt,
   });
-  assert.deepEqual(await countsOf("db"), { appended: index, trimmed: index - 1 }, "chunks do not count");
+  assert.deepEqual(await countsOf("db"), { appended: index, trimmed: savedAt - 1 }, "chunks do not count");
 });
 
 test("the right to a log needs its whole name", async () => {
@@ -160,7 +162,7 @@ test("the commands in the guide to stores show replicas, save a snapshot, skip a
     node.haltedReplicas.map((each) => [each.log, each.code]),
     [["sum", "HALTED"]],
   );
-  assert.match((await run("trim", "sum", "--before", "9")).stderr, /belongs to a store/u);
+  assert.match((await run("trim", "sum", "--before", "9")).stderr, /has no snapshot/u);
   assert.match((await store("status", "sum")).stdout, /failed at entry 617.* halted +616@\S+ +1\n/su);
   assert.match((await store("snapshot", "sum")).stderr, /no replica .* can save a snapshot/u);
   assert.match((await store("skip", "sum", "616")).stderr, /has got past entry 616/u);

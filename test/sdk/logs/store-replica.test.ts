@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { entryKey } from "@quorate/kv";
+import { StoreOperator } from "@quorate/sdk";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
 import { listStore } from "./list-store.ts";
 
@@ -276,19 +277,37 @@ test("a store with data of its own is refused until it is seeded, and a seed may
   await assert.rejects(unable.barrier(), { code: "HALTED", message: /were seeded.*no "load"/u });
 });
 
-test("a seed warns if its store is known to be empty, as after a mistyped path", async (t) => {
-  const cluster = await startCluster(t, { nodes: 1, groups: 1 });
-  const warnings = [];
-  const q = cluster.connect({ onWarning: (text) => warnings.push(text) });
+test("a seed is refused if its store is known to be empty, as after a mistyped path", async (t) => {
+  const q = (await startCluster(t, { nodes: 1, groups: 1 })).connect();
   const storeOf = (list) => ({ ...listStore({ position: "", list }), hasUnreplicatedData: () => list.length > 0 });
-  await q.seed("db", storeOf([]));
-  assert.match(warnings.pop(), /"db" was empty.*replace: true/u);
+  await assert.rejects(q.seed("db", storeOf([])), { code: "BAD_OPTION", outcome: "not-applied", message: /is empty/u });
+  assert.equal((await q.log("db").end()).index, 0);
 
   const right = storeOf(["old"]);
-  await q.seed("db", right, { replace: true });
+  await q.seed("db", right);
   await q.seed("db", right);
   await q.seed("cannot tell", listStore());
-  assert.deepEqual(warnings, []);
+});
+
+test("a trim is refused beyond the newest snapshot of any store", async (t) => {
+  const { q, open } = await start(t);
+  const log = q.log("db");
+  const operatorOf = (name) => new StoreOperator(log, name, {});
+  const { call } = await open();
+  await using other = await q.replicate("db", listStore(), { name: "other" });
+  for (const word of "abc") await call(word);
+  await other.barrier();
+  await log.trim(1);
+  await assert.rejects(log.trim(2), { code: "REFUSED", outcome: "not-applied", message: /store snapshot db\./u });
+  await operatorOf().saveSnapshot(0);
+  await assert.rejects(log.trim(2), { code: "REFUSED", message: /store forget db --name=other/u });
+  await other.close();
+  await operatorOf("other").forget(false);
+  await call("d");
+  await assert.rejects(log.trim((await log.end()).position), { code: "REFUSED", detail: { beforeMax: 3 } });
+  await log.trim(3);
+  assert.equal((await log.read())[0].index, 3);
+  assert.equal(await (await open()).call("e"), 5);
 });
 
 test("an empty store does not replace the data of the replicas", async (t) => {

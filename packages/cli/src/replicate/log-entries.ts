@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { readInput } from "@quorate/io";
-import { type LogEntry, POSITION_RULE, type ReplicatedLog, StoreOperator } from "@quorate/sdk";
+import { type LogEntry, POSITION_RULE, type ReplicatedLog } from "@quorate/sdk";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "../shared/options.ts";
 import { print, printJson, printMessage, printRow } from "../shared/output.ts";
 import { asJson, parseArgument, show } from "../shared/room-json.ts";
@@ -36,7 +36,6 @@ export function addLogEntries(group: Command, withCommon: (command: Command) => 
     .action(tail);
   add("trim <log>", "delete the oldest entries of a log")
     .requiredOption("--before <index>", "the index or position of the first entry that stays", parsePlace)
-    .option("--force", "trim it even if it belongs to a store with snapshots", false)
     .action(trim);
 }
 
@@ -105,16 +104,9 @@ async function printEntries(entries: readonly LogEntry[], { json }: CommonOption
   if (process.stdout.writableNeedDrain) await once(process.stdout, "drain");
 }
 
-function trim(
-  name: string,
-  options: CommonOptions & { readonly before: Place; readonly force: boolean },
-): Promise<void> {
+function trim(name: string, options: CommonOptions & { readonly before: Place }): Promise<void> {
   return withCluster(options, async (quorate) => {
     const log = quorate.log(name);
-    if (!options.force && (await new StoreOperator(log, undefined, timeoutOf(options)).hasStores())) {
-      const message = `the log ${JSON.stringify(name)} belongs to a store. Its new replicas need the entries after its snapshot, or all if it has none. To trim it anyway, add --force`;
-      throw new QuorateError("REFUSED", "not-applied", message);
-    }
     await log.trim(options.before, timeoutOf(options));
     const first = (await log.read({ ...timeoutOf(options), limit: 1 }))[0]?.index ?? 0;
     if (options.json) printJson({ first });

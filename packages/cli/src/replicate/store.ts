@@ -93,6 +93,7 @@ function printStore({
   disputedAt,
   halt,
   halted,
+  failed,
 }: StoreStatus): void {
   const saved = snapshots.map(({ index, bytes }) => `entry ${index} (${showBytes(bytes)})`).join(" and ");
   print("");
@@ -102,6 +103,7 @@ function printStore({
   if (!trims) print("it keeps the log from being trimmed");
   if (seededAt !== null) print(`seeded at entry ${seededAt}`);
   if (skipped.length > 0) print(`skipped entries: ${skipped.join(", ")}`);
+  for (const { index, message } of failed) printRow(`the command at entry ${index} has failed: ${message}`);
   if (disputedAt !== null)
     print(`digests have differed at entry ${disputedAt}, so a snapshot needs two replicas that agree`);
   // A replica that starts takes the place of a halted one, but `halt` stays until a replica gets past its entry.

@@ -1,7 +1,7 @@
 /** `q.log`: the public object, which checks its arguments. */
 import { argument, Knob, QuorateError } from "@quorate/base";
 import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
-import { CALL_OPTIONS, callOptionsOf, PARTICIPANT } from "@quorate/machine";
+import { CALL_OPTIONS, type CallOptions, callOptionsOf, PARTICIPANT } from "@quorate/machine";
 import { storedKeyOf, USABLE_KEY } from "../app/idempotency-key.ts";
 import type { Quorate } from "../connection.ts";
 import type { RunScope } from "../transactions/transact.ts";
@@ -70,19 +70,26 @@ export function cacheAppenders(): AppenderOf {
   };
 }
 
-export function logMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Quorate, "log"> {
+/** Throws if somebody still needs an entry before `before`. */
+type CheckTrim = (log: StoredLog, before: Place, options: CallOptions) => Promise<void>;
+
+export function logMethods(
+  connection: LogConnection,
+  appenderOf: AppenderOf,
+  checkTrim: CheckTrim,
+): Pick<Quorate, "log"> {
   return {
     log<Value>(name: string) {
       argument.checkArguments("log", { name: LOG_NAME_RULE }, arguments);
       const log = new StoredLog(connection, name);
-      const created = createLog<Value>(log, () => appenderOf(log));
+      const created = createLog<Value>(log, () => appenderOf(log), checkTrim);
       storedLogs.set(created, log);
       return created;
     },
   };
 }
 
-function createLog<Value>(log: StoredLog, appender: () => Appender): ReplicatedLog<Value> {
+function createLog<Value>(log: StoredLog, appender: () => Appender, checkTrim: CheckTrim): ReplicatedLog<Value> {
   const origins = new ReaderOrigin(log);
   const startOf = ({ after }: LogReadOptions): Place | null => (after === undefined ? null : parsePlace(after));
   const expect = (end: number | string): ExpectedEnd => ({
@@ -130,8 +137,10 @@ function createLog<Value>(log: StoredLog, appender: () => Appender): ReplicatedL
       return { index: place.index, position: positionOfPlace(place, lineageAt(origin, place.index)) };
     },
     async trim(before, options = {}) {
-      await origins.check(before, callOptionsOf(options));
-      await log.trim(parsePlace(before), callOptionsOf(options));
+      const [place, limits] = [parsePlace(before), callOptionsOf(options)];
+      await origins.check(before, limits);
+      await checkTrim(log, place, limits);
+      await log.trim(place, limits);
     },
   };
   return {

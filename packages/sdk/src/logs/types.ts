@@ -73,6 +73,10 @@ export interface ReplicatedLog<Value = unknown> extends Transactional<never, nev
   follow(options?: Pick<LogReadOptions, "after" | "limit" | "signal">): AsyncIterable<readonly LogEntry<Value>[]>;
   /** Returns the index and the position of the last entry. An empty log has the index 0. */
   end(options?: CallOptions): Promise<{ readonly index: number; readonly position: string }>;
-  /** Deletes the entries before an index or a position, in steps. The time limit applies to each. A trim may be repeated. */
+  /**
+   * Deletes the entries before an index or a position, in steps. The time limit applies to each. A trim may be repeated.
+   *
+   * @throws QuorateError `REFUSED` if a store follows the log, and its newest snapshot is older than that entry.
+   */
   trim(before: number | string, options?: CallOptions): Promise<void>;
 }

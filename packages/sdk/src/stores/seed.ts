@@ -34,11 +34,16 @@ import { Snapshots } from "./snapshots/snapshots.ts";
 import type { AppendEntry } from "./store-replica.ts";
 import { OutcomeReader } from "./versions/outcomes.ts";
 
+interface SeedPlan extends SeedOptions {
+  /** Whether the store is known to have neither data nor a position. */
+  readonly isEmpty: boolean;
+}
+
 export async function seedStore<Command, Result>(
   log: StoredLog,
   append: AppendEntry,
   store: GuardedStore<Command, Result>,
-  options: SeedOptions,
+  options: SeedPlan,
 ): Promise<void> {
   const { name = "", signal = new AbortController().signal } = options;
   const seed = new Seed(new StoreKeys(log, name, signal), append, store, options);
@@ -57,13 +62,15 @@ class Seed<Command, Result> {
   readonly #append: AppendEntry;
   readonly #store: GuardedStore<Command, Result>;
   readonly #lineage: StoreLineage;
+  readonly #isEmpty: boolean;
   #replaces: boolean;
   #laterWrites: SeedOptions["laterWrites"];
 
-  constructor(keys: StoreKeys, append: AppendEntry, store: GuardedStore<Command, Result>, options: SeedOptions) {
+  constructor(keys: StoreKeys, append: AppendEntry, store: GuardedStore<Command, Result>, options: SeedPlan) {
     this.#keys = keys;
     this.#append = append;
     this.#store = store;
+    this.#isEmpty = options.isEmpty;
     this.#replaces = options.replace ?? false;
     this.#laterWrites = options.laterWrites;
     this.#lineage = new StoreLineage(keys);
@@ -86,6 +93,7 @@ class Seed<Command, Result> {
     if (await this.#addsStore()) this.#laterWrites ??= "discard";
     const end = await keys.persist((options) => keys.log.end(options));
     await this.#requireUnused(end.index);
+    if (this.#isEmpty) throw this.#refuseEmpty();
     await this.#decideOnLaterWrites(end.index);
     if (usesCopy) await store.useScratchCopy();
     await lineage.ensureOrigin();
@@ -107,6 +115,16 @@ class Seed<Command, Result> {
     );
     this.mayBePublished = true;
     return { ...capture, verdict };
+  }
+
+  #refuseEmpty(): QuorateError {
+    for (const suspicion of this.#store.versions?.takeSuspicions() ?? [])
+      if (suspicion.kind === "changed")
+        return new QuorateError("BAD_OPTION", "not-applied", `seed: ${suspicion.reason}`);
+    const why = this.#replaces
+      ? "and would erase the data of all replicas. Check its path."
+      : "so all replicas would begin without data. Check its path. To begin without data, leave out seed.";
+    return new QuorateError("BAD_OPTION", "not-applied", `seed: the store for ${this.#keys.title} is empty, ${why}`);
   }
 
   async #isSeedForgotten(): Promise<boolean> {

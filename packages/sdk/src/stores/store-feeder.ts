@@ -19,6 +19,7 @@ import { Pacer } from "./local/pacer.ts";
 import { must, ReplicaState } from "./local/replica-state.ts";
 import { Stops } from "./local/stops.ts";
 import { StoreLineage } from "./local/store-lineage.ts";
+import { FailedCommands } from "./shared/failed-commands.ts";
 import { type Halt, noteFailedApply, noteHalted, readHalt, succeedHalted } from "./shared/halts.ts";
 import { KEY } from "./shared/key-names.ts";
 import { type Comparison, findSeed, indexOf } from "./shared/manifest.ts";
@@ -74,6 +75,7 @@ export class StoreFeeder<Command, Result> {
   readonly #loader: SnapshotLoader;
   readonly #auditor: Auditor;
   readonly #handover: Handover;
+  readonly #failedCommands: FailedCommands;
   /** Where a store had failed before this replica started. */
   #halt: Halt | null = null;
   /** The store may have voted at the markers up to this entry before. */
@@ -96,10 +98,11 @@ export class StoreFeeder<Command, Result> {
     this.#listener = listener;
     this.#trims = trim;
     this.#lineage = new StoreLineage(keys);
+    this.#failedCommands = new FailedCommands(keys, (what) => listener.warn(what));
     this.#reporter = new Reporter(
       keys,
       () => this.#describe(),
-      (given) => this.witness?.publish(given),
+      (given) => this.witness?.publish(given).then(() => this.#failedCommands.publish(given)),
     );
     const parts: ComparerParts = {
       keys,
@@ -278,6 +281,7 @@ export class StoreFeeder<Command, Result> {
       this.#lineage.requireCurrent(this.#store.position);
       this.witness?.noteApplied(first);
       this.#handover.noteApplied(first, clock.nowMs() - beganMs);
+      this.#failedCommands.note(first, this.#store.versions?.errorOf?.(results[0]));
       this.#listener.applied(batch, results);
       this.#keeper.noteApplied(batch);
       this.#auditor.noteApplied(batch, this.#lineage.isSeeded);

@@ -7,6 +7,7 @@ import { type AppenderOf, cacheAppenders, isGivenAsUndefined, LOG_NAME_RULE, log
 import { type LogConnection, StoredLog } from "../logs/stored-log.ts";
 import { GuardedStore } from "./local/guarded-store.ts";
 import { seedStore } from "./seed.ts";
+import { requireCovered } from "./shared/retention.ts";
 import { STORE_NAME_RULE } from "./shared/store-keys.ts";
 import { type AppendEntry, RunningReplica } from "./store-replica.ts";
 
@@ -61,7 +62,7 @@ const REPLICA_ARGUMENTS = {
 /** They share their appenders, so the calls of a replica keep their order with the appends of its connection. */
 export function logAndStoreMethods(connection: LogConnection): Pick<Quorate, "log" | "replicate" | "seed"> {
   const appenderOf = cacheAppenders();
-  return { ...logMethods(connection, appenderOf), ...storeMethods(connection, appenderOf) };
+  return { ...logMethods(connection, appenderOf, requireCovered), ...storeMethods(connection, appenderOf) };
 }
 
 function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Quorate, "replicate" | "seed"> {
@@ -112,20 +113,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
       try {
         const isEmpty =
           store.hasUnreplicatedData !== undefined && !guarded.hasUnreplicatedData && guarded.place.index === 0;
-        if (isEmpty && options.replace === true) {
-          for (const suspicion of guarded.versions?.takeSuspicions() ?? [])
-            if (suspicion.kind === "changed")
-              throw new QuorateError("BAD_OPTION", "not-applied", `seed: ${suspicion.reason}`);
-          const message = `seed: the store for ${JSON.stringify(name)} is empty, and would erase the data of all replicas. Check its path.`;
-          throw new QuorateError("BAD_OPTION", "not-applied", message);
-        }
-        await seedStore(log, appendTo(log), guarded, options);
-        if (isEmpty) {
-          connection.onWarning(
-            `seed: the store for ${JSON.stringify(name)} was empty, so all its replicas now begin without data. ` +
-              "If its path was wrong, seed from the right store with replace: true.",
-          );
-        }
+        await seedStore(log, appendTo(log), guarded, { ...options, isEmpty });
       } finally {
         await guarded.close();
       }

@@ -6,6 +6,7 @@ import { type Place, positionOfPlace } from "../logs/entries.ts";
 import { storedLogOf } from "../logs/log-methods.ts";
 import { readOrigin } from "../logs/origin.ts";
 import type { ReplicatedLog } from "../logs/types.ts";
+import { type FailedCommand, readFailedCommands } from "./shared/failed-commands.ts";
 import { forgetHalts, type Halt, type HaltedReplica, listHalted, readHalt } from "./shared/halts.ts";
 import { KEY } from "./shared/key-names.ts";
 import { findDecisionUpTo, findSeed, indexOf, readManifest, replaceManifest, withDecision } from "./shared/manifest.ts";
@@ -36,6 +37,8 @@ export interface StoreStatus {
   /** The last failure of a store, unless a replica has got past it. */
   readonly halt: Halt | null;
   readonly halted: readonly HaltedReplica[];
+  /** The latest commands that have failed without a caller. */
+  readonly failed: readonly FailedCommand[];
 }
 
 const POLL_MS = 100;
@@ -144,7 +147,7 @@ export class StoreOperator {
     const emptied = { ...manifest, number: manifest.number + 1, writer: "", snapshots: [] };
     if (!(await replaceManifest(keys, manifest, emptied)))
       throw refusal(`a replica of ${keys.title} is saving. Stop it first`);
-    for (const key of [KEY.dispute, KEY.reached]) await keys.remove(key);
+    for (const key of [KEY.dispute, KEY.reached, KEY.failedCommands]) await keys.remove(key);
     await forgetHalts(keys);
     const isForgotten = async (): Promise<boolean> => (await readManifest(keys)).number === emptied.number;
     for (const prefix of [KEY.chunks, KEY.outcomes, KEY.votes])
@@ -189,12 +192,13 @@ export class StoreOperator {
 }
 
 async function describe(keys: StoreKeys, last: number): Promise<Omit<StoreStatus, "name" | "trims">> {
-  const [manifest, reports, dispute, halt, halted] = await Promise.all([
+  const [manifest, reports, dispute, halt, halted, failed] = await Promise.all([
     readManifest(keys),
     listReports(keys),
     readDispute(keys),
     readHalt(keys),
     listHalted(keys),
+    readFailedCommands(keys),
   ]);
   const replicas = [...reports.values()].map(({ owner, state, index, position }) => {
     return { owner, state, index, position, lag: Math.max(0, last - index) };
@@ -208,6 +212,7 @@ async function describe(keys: StoreKeys, last: number): Promise<Omit<StoreStatus
     disputedAt: dispute?.index ?? null,
     halt: halt !== null && (halt.last > passedTo || replicas.some(({ state }) => state === "halted")) ? halt : null,
     halted: [...halted.values()].filter(({ store }) => store === keys.name),
+    failed,
   };
 }
 

@@ -98,6 +98,7 @@ export class FileKeeper {
       checkCall,
       codes: { conflict: RESULT.busySnapshot, rejected: RESULT.error },
       hasOutcome,
+      errorOf: (result) => (result as SqlCommandResult | undefined)?.error,
       rehearse: (command, engine, hash = null) =>
         blameThisReplica(() => this.#takeOver().rehearse(command, engine, hash)),
       planNext: (plan) => (this.#nextPlan = plan),

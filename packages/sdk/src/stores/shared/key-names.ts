@@ -7,6 +7,7 @@ import { ORIGIN_KEY } from "../../logs/origin.ts";
 export const KEY = {
   chunks: "chunk/",
   dispute: "dispute",
+  failedCommands: "failed",
   halt: "halt",
   manifest: "manifest",
   auditOrder: "order/audit",

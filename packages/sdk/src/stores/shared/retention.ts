@@ -1,9 +1,12 @@
 /** Which stores follow a log, and which of its entries they need (log rule 19). */
+import { QuorateError } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 import { parsePlace, type Place } from "../../logs/entries.ts";
+import type { StoredLog } from "../../logs/stored-log.ts";
 import { LOG_KEY } from "./key-names.ts";
-import { readManifest } from "./manifest.ts";
+import { indexOf, readManifest } from "./manifest.ts";
 import { listReports } from "./roster.ts";
-import type { StoreKeys } from "./store-keys.ts";
+import { StoreKeys } from "./store-keys.ts";
 
 export interface Registration {
   readonly trims: boolean;
@@ -35,6 +38,24 @@ export async function listStores({ ofLog }: StoreKeys): Promise<Map<string, Regi
   const stores = await ofLog.list<Registration>(LOG_KEY.registrations);
   if (!stores.has("") && (await readManifest(ofLog)).writer !== "") stores.set("", { trims: true });
   return stores;
+}
+
+/** For the trim of a user. Throws if it would delete an entry that the newest snapshot of some store lacks. */
+export async function requireCovered(log: StoredLog, before: Place, options: CallOptions): Promise<void> {
+  const { signal = new AbortController().signal } = options;
+  const ofLog = new StoreKeys(log, "", signal, (request) => request(options));
+  for (const name of (await listStores(ofLog)).keys()) {
+    const keys = ofLog.of(name);
+    // The entry of the snapshot stays too, because a replica that has loaded it checks its position there.
+    const savedAt = indexOf((await readManifest(keys)).snapshots[0]);
+    if (before.index <= savedAt) continue;
+    const beforeMax = Math.max(savedAt, (await log.first(options)).index);
+    if (before.index <= beforeMax) continue;
+    const message =
+      `trim: new replicas of ${keys.title} need the entries from ${beforeMax} on, because ${savedAt === 0 ? "it has no snapshot" : "its newest snapshot ends there"}. ` +
+      `If the store has "save" and "load", first run: ${keys.command("snapshot")}. If the store is gone for good, run: ${keys.command("forget")}`;
+    throw new QuorateError("REFUSED", "not-applied", message, { beforeMax });
+  }
 }
 
 /** @param own - the first entry that the store of `keys` needs. */

@@ -20,6 +20,8 @@ export interface StoreVersions {
   readonly codes: { readonly conflict: number; readonly rejected: number };
   /** False for a command that the engine does not run. */
   hasOutcome(command: unknown): boolean;
+  /** Returns the message of a result that stands for a failure. A store of 0.8.0, from another copy of the package, lacks this. */
+  errorOf?(result: unknown): string | undefined;
   /** Compares a dry run of the next command with the `hash` that it has on `engine`, if that is known. */
   rehearse(command: unknown, engine: string, hash?: string | null): Doubt | null;
   /** Holds for the next `apply`, which gets one entry. */
