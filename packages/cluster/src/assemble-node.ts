@@ -32,6 +32,7 @@ import { MachineErrors } from "./machine-errors.ts";
 import { hasLeft, memberIncarnation, mustReach } from "./must-reach.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
 import { Bugs } from "./runtime/bugs.ts";
+import { presentWatches } from "./present-watches.ts";
 import { createNodeContext, type NodeContext, type NodePart } from "./runtime/node-context.ts";
 import { answerTopics, askThrough } from "./runtime/node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
@@ -145,6 +146,7 @@ export class AssembledNode {
       this.dates,
       runs,
       this.transactions.heldResolves,
+      presentWatches(clock),
       this.#members,
       this.placement,
       this.health,

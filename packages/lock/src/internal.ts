@@ -23,6 +23,7 @@ export type {
   LockQuery,
   LockWatch,
 } from "./machine/query.ts";
+export { isClaimWatch } from "./machine/query.ts";
 export type { ClaimStatus } from "./machine/status.ts";
 export { interruptHolder, JEOPARDY_FRACTION } from "./client/held-lock.ts";
 export { isCountedLock, LOCK_WAIT_BOUNDS_MS, LockCounts } from "./machine/counts.ts";

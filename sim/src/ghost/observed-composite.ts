@@ -116,8 +116,8 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.query(machine, query, waitsUpTo);
   }
 
-  watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array> {
-    const watcher = this.inner.watch(machine, request, wake);
+  watch(machine: string, request: Uint8Array, wake: () => void, waitsUpTo?: number): Watcher<Uint8Array> {
+    const watcher = this.inner.watch(machine, request, wake, waitsUpTo);
     this.#observer.watchChanged?.(machine, watcher, true);
     return {
       pull: (bytesMax) => watcher.pull(bytesMax),

@@ -43,11 +43,15 @@ export class Watchers {
     let last;
     const hasCaughtUp = (past, isLatest) => last && isLatest(last) && hasState(last)(past.stepsOf(room).at(-1));
     this.#start(caller, hasCaughtUp, async (watcher) => {
-      const note = (level, look) =>
-        this.#sightings.add(room, { began: this.#sightings.begin(), reader: watcher, level, what: "watch" }, look);
+      const note = (level, look, began = this.#sightings.begin()) =>
+        this.#sightings.add(room, { began, reader: watcher, level, what: "watch" }, look);
+      const began = this.#sightings.begin();
+      let isFirst = true;
       try {
         for await (last of open(watcher.aborting.signal)) {
-          note("session", hasState(last));
+          if (isFirst) note("linearizable", hasState(last), began);
+          else note("session", hasState(last));
+          isFirst = false;
           if (watcher.isLeaving) return;
           if (readerMs > 0) await caller.sleep(readerMs);
         }
@@ -70,8 +74,15 @@ export class Watchers {
     this.#start(caller, hasCaughtUp, async (watcher) => {
       const options = { prefix, signal: watcher.aborting.signal, ...(cursor && { cursor }) };
       const watch = this.#run.cover("RoomsWatch", client.watchAll(options));
+      const began = this.#sightings.begin();
+      let wasSynced = false;
       try {
         for await (const event of watch) {
+          if (event.kind === "synced" && !wasSynced) {
+            wasSynced = true;
+            for (const room of rooms)
+              this.#sightings.add(room, { began, reader: watcher, what: "watchAll" }, lookOf(states.get(room)));
+          }
           if (cursor) this.#run.hit("a watch of all rooms resumes by its cursor");
           if (event.kind === "synced") isSynced = true;
           else if (event.kind === "reset") {

@@ -363,6 +363,15 @@ export function encodeWatch(watch: LockWatch): Uint8Array {
     : watchTuples.encode([2, watch.lock]);
 }
 
+/** False also for a request that is invalid, which the machine refuses with the reason. */
+export function isClaimWatch(bytes: Uint8Array): boolean {
+  try {
+    return decodeWatch(bytes).kind === "claim";
+  } catch {
+    return false;
+  }
+}
+
 function decodeWatch(bytes: Uint8Array): LockWatch {
   const tuple = watchTuples.decode(bytes);
   return tuple[0] === 1 ? { kind: "claim", session: tuple[1], claim: tuple[2] } : { kind: "leader", lock: tuple[1] };

@@ -219,11 +219,11 @@ class ComposedMachine implements Composite {
     }
   }
 
-  watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array> {
+  watch(machine: string, request: Uint8Array, wake: () => void, waitsUpTo: number = 0): Watcher<Uint8Array> {
     const active = this.#activeMachines.get(machine);
     return (
-      this.#queryWatches.open(active, request, wake) ??
-      openWatch(this.#activeMachines, active, request, wake, this.#step.noteFault)
+      this.#queryWatches.open(active, request, wake, waitsUpTo) ??
+      openWatch(this.#activeMachines, active, request, wake, waitsUpTo, this.#step.noteFault)
     );
   }
 

@@ -13,6 +13,7 @@ import type { Watcher } from "../contract/state-machine.ts";
 import { needsOf } from "../rooms/reducer/room.ts";
 import { ROWS_MISSING } from "../rows/stored-rows.ts";
 import type { ActiveMachine, ActiveMachines } from "../step/active-machines.ts";
+import { requireWatchable } from "../step/answers.ts";
 import { keyOf } from "../step/command-decoding.ts";
 
 /** The watches of a log keep this much of their last answers. The others send theirs after each change of the state. */
@@ -31,12 +32,13 @@ export class QueryWatches {
   }
 
   /** Returns null unless `bytes` ask to follow a query. */
-  open(active: ActiveMachine, bytes: Uint8Array, wake: () => void): Watcher<Uint8Array> | null {
+  open(active: ActiveMachine, bytes: Uint8Array, wake: () => void, waitsUpTo: number): Watcher<Uint8Array> | null {
     const { definition, machine } = active;
     if (definition.reducer === undefined || machine.watch === undefined) return null;
     const request = decodeQueryWatch(bytes);
     if (request === null || isOwnRequest(active, bytes)) return null;
     checkRequest(active, request);
+    if (request.prefix !== undefined) requireWatchable(this.#machines, definition, request.prefix, waitsUpTo);
     return this.#follow(active, request.read, machine.watch(request.prefix ?? null, wake));
   }
 

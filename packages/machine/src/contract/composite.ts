@@ -82,8 +82,11 @@ export interface Composite {
    *
    * Throws the same errors as `query`, except `TOO_LARGE`. `pull` throws `TOO_LARGE` for an event
    * of more than `SessionLimits.resultBytesMax` bytes.
+   *
+   * @param waitsUpTo - while a transaction that had reserved a watched key by this revision is open, the watch is refused
+   * with the reason `key-reserved`. Its commit may be acknowledged already. The default, 0, waits for none.
    */
-  watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array>;
+  watch(machine: string, request: Uint8Array, wake: () => void, waitsUpTo?: number): Watcher<Uint8Array>;
   /**
    * Describes which versions a program must support to restore the present state. If this differs from
    * the newest snapshot, the next release may be unable to start from that snapshot.

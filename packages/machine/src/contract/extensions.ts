@@ -106,6 +106,8 @@ export interface LogRanges extends OwnedRanges {
     logTimeMs: number,
   ): "admitted" | "moved" | "blocked";
   requireReadable(machine: string, span: Span, isAlone?: boolean): void;
+  /** Throws `KEY_RESERVED` while a transaction or a move that had reserved a part of `span` by `revision` is open. */
+  requireResolved(machine: string, span: Span, revision: number): void;
   noteRestored(revision: number): void;
   noteMissingReceipts(): void;
 }

@@ -38,15 +38,13 @@ export function openWatch(
   { definition, machine }: ActiveMachine,
   request: Uint8Array,
   wake: () => void,
+  waitsUpTo: number,
   onFault: OnMachineFault,
 ): Watcher<Uint8Array> {
-  const { name, codecs, positions, sharding } = definition;
+  const { name, codecs } = definition;
   if (machine.watch === undefined) throw refusedRequest(name, "it cannot be watched");
   const decoded = decodeRequest(name, () => codecs.watch.decode(request));
-  const { ranges } = machines;
-  if (ranges !== null && sharding !== undefined)
-    for (const span of sharding.spansOfWatch(decoded)) ranges.requireOwned(name, span);
-  else if (!machines.owns(positions?.ofWatch(decoded) ?? null)) throw wrongGroup(name);
+  requireWatchable(machines, definition, decoded, waitsUpTo);
   const watcher = askMachine(name, "watch", onFault, () => machine.watch!(decoded, wake));
   const encode = (event: unknown): Uint8Array => encodeAnswer(name, codecs.event, event, machines.resultBytesMax);
   return {
@@ -56,6 +54,22 @@ export function openWatch(
       ),
     close: () => watcher.close(),
   };
+}
+
+/** Throws unless this log owns the watched keys, and has the outcomes of their transactions up to `waitsUpTo`. */
+export function requireWatchable(
+  machines: ActiveMachines,
+  { name, positions, sharding }: ActiveMachine["definition"],
+  request: unknown,
+  waitsUpTo: number,
+): void {
+  const { ranges } = machines;
+  if (ranges !== null && sharding !== undefined) {
+    for (const span of sharding.spansOfWatch(request)) {
+      ranges.requireOwned(name, span);
+      ranges.requireResolved(name, span, waitsUpTo);
+    }
+  } else if (!machines.owns(positions?.ofWatch(request) ?? null)) throw wrongGroup(name);
 }
 
 /**

@@ -1,5 +1,13 @@
 import type { QuorateError } from "@quorate/base";
-import { type Composite, Later, ROWS_MISSING, type Take, type Wake, type Watcher } from "@quorate/machine";
+import {
+  type Composite,
+  KEY_RESERVED,
+  Later,
+  ROWS_MISSING,
+  type Take,
+  type Wake,
+  type Watcher,
+} from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import { cannotCatchUp, closed, overloaded, tooStale } from "../../errors.ts";
 import type { LogLimits } from "../../limits.ts";
@@ -25,6 +33,8 @@ interface PendingWatch {
   readonly wake: () => void;
   readonly done: Done<Watcher<Uint8Array>>;
   readonly arrivedMs: number;
+  /** The revision at which the watch was first tried (see `Composite.watch`); null until then. */
+  waitsUpTo: number | null;
 }
 
 /**
@@ -132,7 +142,7 @@ export class Watches {
     return this.#unhurried.dueMs;
   }
 
-  /** Whether a watcher waits for its revision. */
+  /** Whether a watcher waits for its revision, or for the end of a transaction. */
   get hasPending(): boolean {
     return this.#pending.length > 0;
   }
@@ -149,7 +159,7 @@ export class Watches {
     if (this.#liveWatches.size + this.#pending.length >= watchersMax) {
       return this.#callbacks.refuse(done, overloaded(this.#group, "watchersMax", watchersMax, null));
     }
-    this.#pending.push({ minRevision, machine, request, wake, done, arrivedMs: nowMs });
+    this.#pending.push({ minRevision, machine, request, wake, done, arrivedMs: nowMs, waitsUpTo: null });
   }
 
   /**
@@ -235,24 +245,31 @@ export class Watches {
   #openReady(composite: Composite, nowMs: number): void {
     const stillPending: PendingWatch[] = [];
     for (const pending of this.#pending) {
-      if (pending.minRevision <= composite.revision) this.#open(composite, pending);
-      else if (nowMs - pending.arrivedMs < this.#limits.staleWaitMs) stillPending.push(pending);
+      const isReached = pending.minRevision <= composite.revision;
+      if (isReached && this.#open(composite, pending) === "answered") continue;
+      const { readWaitMs, staleWaitMs } = this.#limits;
+      if (nowMs - pending.arrivedMs < (isReached ? readWaitMs : staleWaitMs)) stillPending.push(pending);
+      else if (isReached) this.#callbacks.refuse(pending.done, KEY_RESERVED);
       else this.#callbacks.refuse(pending.done, tooStale(this.#group, composite.revision, pending.minRevision));
     }
     this.#pending = stillPending;
   }
 
-  #open(composite: Composite, pending: PendingWatch): void {
+  #open(composite: Composite, pending: PendingWatch): "answered" | "reserved" {
     const watch = new LiveWatch(this, pending.machine, pending.wake);
     const wake: Wake = () => this.#noteEvents(watch);
     wake.later = () => this.#unhurried.add(watch);
+    pending.waitsUpTo ??= composite.revision;
     try {
-      watch.machineWatcher = composite.watch(pending.machine, pending.request, wake);
+      watch.machineWatcher = composite.watch(pending.machine, pending.request, wake, pending.waitsUpTo);
     } catch (thrown) {
-      return this.#callbacks.refuse(pending.done, queryError(pending.machine, thrown));
+      if (thrown === KEY_RESERVED) return "reserved";
+      this.#callbacks.refuse(pending.done, queryError(pending.machine, thrown));
+      return "answered";
     }
     this.#liveWatches.add(watch);
     if (pending.machine !== BACKGROUND_MACHINE) this.#urgentWatches.add(watch);
     this.#callbacks.add(pending.done, null, watch);
+    return "answered";
   }
 }

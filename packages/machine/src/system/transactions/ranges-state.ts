@@ -172,6 +172,11 @@ export class RangesState implements LogRanges {
       if (!mayPassLater || holder.slice !== null || holder.revision <= this.readWaitsUpTo) throw KEY_RESERVED;
   }
 
+  requireResolved(machine: string, span: Span, revision: number): void {
+    if (this.intents.conflicts(machine, span, false).some(({ holder }) => holder.revision <= revision))
+      throw KEY_RESERVED;
+  }
+
   /** See the query `free`. */
   requireFree(claimant: Claimant | null, accesses: readonly MachineAccess[]): void {
     const waitsUpTo = claimant === null ? this.readWaitsUpTo : Infinity;
