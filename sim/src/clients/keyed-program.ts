@@ -153,8 +153,8 @@ export function queriesOfGroup(world: ModelCluster, group: number): readonly Uin
   const { from, end } = initialPositions(group, world.config.groups - MAIN_GROUP);
   const page = { kind: "page", positions: [[from, end]], prefix: "", limit: KEYS.length, content: "keys" } as const;
   return [
-    // Under low limits, a page may end after one key.
     ...["", ...keys].map((after) => queryCodec.encode({ ...page, after })),
+    queryCodec.encode({ ...page, after: "", limit: 1 }),
     ...keys.map((key) => queryCodec.encode({ kind: "ask", key, query: null })),
   ];
 }

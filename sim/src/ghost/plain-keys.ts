@@ -84,12 +84,8 @@ export class PlainKeys {
     return result;
   }
 
-  /**
-   * Answers a query from the states at a revision. A page must ask for the keys of all positions of the group.
-   *
-   * @param pageEnd - the last key that the real page covers, because a page may end early; null if it is the last page.
-   */
-  query(query: AnyKeyedShape["query"], revision: number, pageEnd: string | null): AnyKeyedShape["answer"] {
+  /** Answers a query from the states at a revision. A page must ask for the keys of all positions of the group. */
+  query(query: AnyKeyedShape["query"], revision: number): AnyKeyedShape["answer"] {
     if (query.kind === "ask") {
       const key = this.#keys.get(query.key);
       const state = stateAt(key?.states ?? [], revision) ?? stateAt(this.#initialStates, revision);
@@ -100,9 +96,8 @@ export class PlainKeys {
       .filter(([name, { states }]) => name > query.after && stateAt(states, revision) !== undefined)
       .map(([name]) => name)
       .sort();
-    // A page that ends early must end at a stored key. Otherwise its reader might never get further.
-    const next = pageEnd !== null && keys.includes(pageEnd) ? pageEnd : null;
-    return { kind: "page", keys: keys.filter((name) => next === null || name <= next), values: [], next };
+    const page = keys.slice(0, query.limit);
+    return { kind: "page", keys: page, values: [], next: page.length < keys.length ? page.at(-1)! : null };
   }
 
   #replace(key: PlainKey, state: unknown, { revision }: At): void {

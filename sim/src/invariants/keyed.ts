@@ -122,7 +122,7 @@ export class KeyedChecker extends Checker {
     const { codecs } = definition as unknown as MachineDefinition<AnyKeyedShape>;
     const asked = codecs.query.decode(query);
     const answer = codecs.answer.decode(bytes);
-    const expected = model.query(asked, revision, answer.kind === "page" ? answer.next : null);
+    const expected = model.query(asked, revision);
     if (sameBytes(codecs.answer.encode(expected), bytes)) return;
     const comparison = `${showData(answer)} at revision ${revision}, but ${showData(expected)} is correct`;
     this.report("J6", `${who} queried ${showData(asked)} and received ${comparison}`);
