@@ -107,6 +107,7 @@ export {
 export { RELEASE } from "./release.ts";
 export { describeRequest, describeSettlement, describeUnknownSession } from "./request-words.ts";
 export { removeRequestIds, replaceMachineName } from "./replace-words.ts";
+export { isOutOfSpace } from "./out-of-space.ts";
 export { isResourceFailure, outOfResources, resourceFailure } from "./resource-failure.ts";
 export { sameBytes } from "./same-bytes.ts";
 export { type DueKey, DueKeys } from "./sorted/due-keys.ts";

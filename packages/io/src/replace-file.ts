@@ -3,7 +3,7 @@ import { type FileHandle, link, lstat, open, realpath, rename, rm, stat } from "
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { PRIVATE_FILE_MODE, QuorateError } from "@quorate/base";
+import { PRIVATE_FILE_MODE, QuorateError, isOutOfSpace } from "@quorate/base";
 
 /** Options of {@link replaceFile}. */
 export interface ReplaceOptions {
@@ -58,9 +58,9 @@ export async function replaceFile(
       throw error;
     }
   } catch (error) {
-    const { code, syscall, message } = error as NodeJS.ErrnoException;
+    const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall === undefined) throw error;
-    throw failure(code === "ENOSPC" || code === "EDQUOT" ? "DISK_FULL" : "NOT_WRITABLE", file, message, error);
+    throw failure(isOutOfSpace(error as NodeJS.ErrnoException) ? "DISK_FULL" : "NOT_WRITABLE", file, message, error);
   }
   await syncFolder(dirname(target)).catch((cause: Error) => {
     const message = `${file} was written, but a power loss may undo that: ${cause.message}`;

@@ -211,10 +211,10 @@ test("a file is durable with all the folders that were made for it, and no other
   const path = folder();
   fs.mkdirSync(path);
   const [names, synced, { open }] = [new Map(), [], fs];
-  replace(t, fs, "open", (name, flags, done) =>
-    open(name, flags, (error, descriptor) => {
+  replace(t, fs, "open", (name, ...rest) =>
+    open(name, ...rest.slice(0, -1), (error, descriptor) => {
       names.set(descriptor, name);
-      done(error, descriptor);
+      rest.at(-1)(error, descriptor);
     }),
   );
   replace(t, fs, "fsync", (descriptor, done) => {

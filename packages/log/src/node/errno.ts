@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/base";
+import { isOutOfSpace, type QuorateError } from "@quorate/base";
 import { diskFailed, diskFull, notWritable, shortage, unreadable } from "../disk/disk-errors.ts";
 
 /**
@@ -12,8 +12,6 @@ const SHORTAGE_CODES: ReadonlySet<string | undefined> = new Set([
   "EAGAIN",
   "EINTR",
 ]);
-
-const NO_SPACE_CODES: ReadonlySet<string | undefined> = new Set(["ENOSPC", "EDQUOT"]);
 
 const DENIED_CODES: ReadonlySet<string | undefined> = new Set(["EACCES", "EPERM", "EROFS"]);
 
@@ -33,10 +31,6 @@ export function isShortage({ code }: NodeJS.ErrnoException): boolean {
   return SHORTAGE_CODES.has(code);
 }
 
-export function isNoSpace({ code }: NodeJS.ErrnoException): boolean {
-  return NO_SPACE_CODES.has(code);
-}
-
 /** Converts a file system error to an error with the code that `Disk` documents. */
 export function toDiskError(
   operation: string,
@@ -45,7 +39,7 @@ export function toDiskError(
   error: NodeJS.ErrnoException,
 ): QuorateError {
   if (isShortage(error)) return shortage(operation, path, error);
-  if (isNoSpace(error)) return diskFull(path, 0, error);
+  if (isOutOfSpace(error)) return diskFull(path, 0, error);
   if (DENIED_CODES.has(error.code)) return notWritable(path, error);
   const isReading = operation === "read" || operation === "open";
   // Disks and file systems report damage with many codes (EIO, EUCLEAN, EBADMSG, ENODATA …), and

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import type { QuorateError } from "@quorate/base";
+import { PRIVATE_FILE_MODE, type QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import { folderInUse } from "../disk/disk-errors.ts";
 import { createHeartbeatFile, hasHeartbeat } from "./heartbeat-file.ts";
@@ -96,6 +96,7 @@ async function claimBySocket(folder: string, name: string): Promise<(() => void)
   const close = await listenAt(folder, name + UNFINISHED_SUFFIX);
   if (close === null) return null;
   try {
+    fs.chmodSync(join(folder, name + UNFINISHED_SUFFIX), PRIVATE_FILE_MODE);
     fs.renameSync(join(folder, name + UNFINISHED_SUFFIX), join(folder, name));
   } catch (error) {
     close();

@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { PRIVATE_FILE_MODE } from "@quorate/base";
 
 /** Time between two heartbeats, which are updates of the file's modification time. */
 const HEARTBEAT_MS = 500;
@@ -15,7 +16,7 @@ const CHECK_MS = 250;
  * @param removed - called if another process removed the file.
  */
 export async function createHeartbeatFile(path: string, removed: () => void): Promise<() => void> {
-  await fs.promises.writeFile(path, "", { flag: "wx" });
+  await fs.promises.writeFile(path, "", { flag: "wx", mode: PRIVATE_FILE_MODE });
   const timer = setInterval(() => {
     const now = new Date();
     fs.utimes(path, now, now, (error) => {

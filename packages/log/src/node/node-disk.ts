@@ -1,12 +1,13 @@
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
-import { argument, QuorateError } from "@quorate/base";
+import { argument, isOutOfSpace, PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE, QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { diskFailed, diskFull } from "../disk/disk-errors.ts";
 import { writeThenSync } from "../disk/write-then-sync.ts";
 import { type DescriptorReserve, NO_RESERVE } from "./descriptor-reserve.ts";
-import { toDiskError, isNoSpace, isShortage } from "./errno.ts";
+import { toDiskError, isShortage } from "./errno.ts";
 import { claimFolder } from "./folder-claim.ts";
+import { FreeSpace } from "./free-space.ts";
 import { allocatePages } from "./page-memory.ts";
 import { ThroughDescriptor } from "./through-descriptor.ts";
 import { type FsErrorOrNull, readAll, writeAll } from "./write-all.ts";
@@ -39,6 +40,7 @@ type OpenCallback = (error: FsErrorOrNull, descriptor: number) => void;
 
 class NodeDisk implements Disk {
   readonly #folder: string;
+  readonly #freeSpace = new FreeSpace();
   readonly #reserve: DescriptorReserve;
 
   constructor(folder: string, reserve: DescriptorReserve) {
@@ -69,11 +71,7 @@ class NodeDisk implements Disk {
   }
 
   measureFree(done: (bytes: number) => void): void {
-    fs.statfs(this.#folder, (error, stats) => {
-      // Some network and FUSE file systems fail here, or report no blocks at all.
-      if (error !== null || stats.blocks === 0) return done(Infinity);
-      done((process.getuid?.() === 0 ? stats.bfree : stats.bavail) * stats.bsize);
-    });
+    this.#freeSpace.measure(this.#folder, done);
   }
 
   list(folder: string, done: Done<readonly string[]>): void {
@@ -104,7 +102,7 @@ class NodeDisk implements Disk {
   ): void {
     const absolute = this.#path(path);
     const fail = (error: NodeJS.ErrnoException): void => {
-      done(isNoSpace(error) ? diskFull(path, bytes, error) : toDiskError("create", path, 0, error), NO_FILE);
+      done(isOutOfSpace(error) ? diskFull(path, bytes, error) : toDiskError("create", path, 0, error), NO_FILE);
     };
     this.#makeFolder(dirname(absolute), (folderError) => {
       if (folderError !== null) return fail(folderError);
@@ -182,12 +180,12 @@ class NodeDisk implements Disk {
 
   /** Opens a file. Uses a reserved descriptor if there is no other. */
   #open(absolute: string, flags: string, done: OpenCallback): void {
-    fs.open(absolute, flags, (error, descriptor) => {
+    fs.open(absolute, flags, PRIVATE_FILE_MODE, (error, descriptor) => {
       if (error === null || !isShortage(error) || !this.#reserve.release()) return done(error, descriptor);
       let newDescriptor = -1;
       try {
         // Open synchronously, or a new connection could take the released descriptor.
-        newDescriptor = fs.openSync(absolute, flags);
+        newDescriptor = fs.openSync(absolute, flags, PRIVATE_FILE_MODE);
       } catch (thrown) {
         return done(thrown as NodeJS.ErrnoException, newDescriptor);
       }
@@ -237,7 +235,7 @@ class NodeDisk implements Disk {
 
   /** Creates a folder and its missing parents, and makes their directory entries durable. */
   #makeFolder(path: string, done: (error: FsErrorOrNull) => void): void {
-    fs.mkdir(path, { recursive: true }, (error, firstCreatedFolder) => {
+    fs.mkdir(path, { recursive: true, mode: PRIVATE_FOLDER_MODE }, (error, firstCreatedFolder) => {
       if (error !== null) return done(error);
       if (firstCreatedFolder === undefined) return done(null);
       const parents: string[] = [];
@@ -309,7 +307,7 @@ class NodeFile implements DiskFile {
     }
     // A full disk is no permanent failure, so the caller may write again later. Some file systems
     // (btrfs, ZFS) need free space even to overwrite a file.
-    if (isNoSpace(error)) return diskFull(this.path, Math.max(0, end - this.bytes), error);
+    if (isOutOfSpace(error)) return diskFull(this.path, Math.max(0, end - this.bytes), error);
     this.#failure = diskFailed("write", this.path, position, error);
     return this.#failure;
   }

@@ -12,11 +12,11 @@ const LAYOUT = { nodes: [{ id: 1 }, { id: 2 }, { id: 3 }] };
 test("up divides the disk among the nodes of a new folder, also at later starts", async () => {
   await using folder = exampleFolder();
   const data = join(folder.path, "data");
-  const first = planBudget(data, LAYOUT, undefined);
+  const first = await planBudget(data, LAYOUT, undefined);
   mkdirSync(join(data, "1"), { recursive: true });
   await first.remember();
   const { blocks, bsize } = statfsSync(data);
-  for (const { args } of [first, planBudget(data, LAYOUT, undefined)]) {
+  for (const { args } of [first, await planBudget(data, LAYOUT, undefined)]) {
     assert.equal(args[0], "--disk-budget");
     assert.ok(parseBytes(args[1]!) <= (blocks * bsize) / 3);
   }
@@ -25,9 +25,9 @@ test("up divides the disk among the nodes of a new folder, also at later starts"
 test("up sets a budget in the folder of an earlier release only if it is given one", async () => {
   await using folder = exampleFolder();
   mkdirSync(join(folder.path, "1"));
-  await planBudget(folder.path, LAYOUT, undefined).remember();
-  assert.deepEqual(planBudget(folder.path, LAYOUT, undefined).args, []);
-  assert.deepEqual(planBudget(folder.path, LAYOUT, 1e9).args, ["--disk-budget", "1000000000"]);
+  await (await planBudget(folder.path, LAYOUT, undefined)).remember();
+  assert.deepEqual((await planBudget(folder.path, LAYOUT, undefined)).args, []);
+  assert.deepEqual((await planBudget(folder.path, LAYOUT, 1e9)).args, ["--disk-budget", "1000000000"]);
 });
 
 test("a budget has a unit of bytes, and must leave space for data", () => {

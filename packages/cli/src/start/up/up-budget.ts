@@ -1,8 +1,9 @@
 /** The nodes of `quorate up` share one file system, so each gets an equal part of it as its disk budget. */
-import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
 import { replaceFile } from "@quorate/io";
+import { FreeSpace } from "@quorate/log/node";
 import { BUDGET_SEGMENTS_MIN, NODE_LIMITS } from "@quorate/server";
 import type { UpLayout } from "./up-layout.ts";
 
@@ -16,11 +17,15 @@ interface BudgetPlan {
   remember(): Promise<void>;
 }
 
-export function planBudget(data: string, { nodes }: UpLayout, givenBytes: number | undefined): BudgetPlan {
+export async function planBudget(
+  data: string,
+  { nodes }: UpLayout,
+  givenBytes: number | undefined,
+): Promise<BudgetPlan> {
   const folders = nodes.map(({ id }) => join(data, String(id))).filter((folder) => existsSync(folder));
   const isNew = folders.length === 0;
   const isShared = nodes.length > 1 && (isNew || existsSync(join(data, MARK)));
-  const bytes = givenBytes ?? (isShared ? measureShare(data, folders, nodes.length) : Infinity);
+  const bytes = givenBytes ?? (isShared ? await measureShare(data, folders, nodes.length) : Infinity);
   return {
     args: bytes === Infinity ? [] : ["--disk-budget", String(bytes)],
     remember: async () => {
@@ -31,22 +36,16 @@ export function planBudget(data: string, { nodes }: UpLayout, givenBytes: number
 }
 
 /** Counts the nodes' own files as well, so that a restart does not lower the share. */
-function measureShare(data: string, folders: readonly string[], count: number): number {
+async function measureShare(data: string, folders: readonly string[], count: number): Promise<number> {
   const paths = folders.flatMap((folder) =>
     readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)),
   );
   const ownBytes = paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
-  const share = Math.floor((measureFree(resolve(data)) + ownBytes) / count);
+  const share = Math.floor(((await measureFree(resolve(data))) + ownBytes) / count);
   return Math.max(share, BUDGET_SEGMENTS_MIN * NODE_LIMITS.segmentBytes);
 }
 
-function measureFree(folder: string): number {
+function measureFree(folder: string): Promise<number> {
   if (!existsSync(folder) && dirname(folder) !== folder) return measureFree(dirname(folder));
-  try {
-    const { blocks, bavail, bsize } = statfsSync(folder);
-    return blocks === 0 ? Infinity : bavail * bsize;
-  } catch {
-    // Some network and FUSE file systems fail here, or report no blocks. The nodes cannot measure these either.
-    return Infinity;
-  }
+  return new Promise((done) => new FreeSpace().measure(folder, done));
 }

@@ -141,7 +141,7 @@ async function up(options: UpOptions): Promise<void> {
     throw new QuorateError("BAD_OPTION", "not-applied", `--without ${without} must name one of several nodes`);
   await refuseForeignFolders(data, layout);
   const needs = await findNeeds(data, options);
-  const budget = planBudget(data, layout, options.diskBudget);
+  const budget = await planBudget(data, layout, options.diskBudget);
   const endpoints = layout.nodes.map(({ address }) => `ws://${address}`);
   const controlUrl = await serveControl({ endpoints, cluster: () => cluster });
   let stopping = false;

@@ -1,5 +1,5 @@
 /** What a replica that halts tells the other replicas and the operators. Its notes expire after a day. */
-import { QuorateError } from "@quorate/base";
+import { QuorateError, isOutOfSpace } from "@quorate/base";
 import { KEY, LOG_KEY } from "./key-names.ts";
 import { readProgress } from "./progress.ts";
 import { findRefusal } from "./roster.ts";
@@ -30,7 +30,7 @@ export interface HaltedReplica {
 const MESSAGE_LENGTH_MAX = 1_000;
 const CAUSES_MAX = 8;
 /** The codes by which the operating system reports a lack of resources, or a failing disk. */
-const LOCAL_CODES: readonly unknown[] = ["ENOSPC", "EDQUOT", "EIO", "EROFS", "EMFILE", "ENFILE", "ENOMEM"];
+const LOCAL_CODES: readonly unknown[] = ["EIO", "EROFS", "EMFILE", "ENFILE", "ENOMEM"];
 /** The drivers of SQLite and LevelDB have codes of their own, but pass on these texts. */
 const LOCAL_TEXT = /database or disk is full|disk I\/O error|no space left on device/iu;
 
@@ -104,6 +104,6 @@ function adviceFor(keys: StoreKeys, halt: Halt, reached: number): string {
 function isLocalFault(error: unknown, depth: number = 0): boolean {
   if (typeof error !== "object" || error === null || depth === CAUSES_MAX) return false;
   const { isLocalFault: isMarked, code, message, cause } = error as Record<string, unknown>;
-  if (isMarked === true || LOCAL_CODES.includes(code)) return true;
+  if (isMarked === true || isOutOfSpace(error) || LOCAL_CODES.includes(code)) return true;
   return (typeof message === "string" && LOCAL_TEXT.test(message)) || isLocalFault(cause, depth + 1);
 }
