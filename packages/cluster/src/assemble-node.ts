@@ -125,7 +125,7 @@ export class AssembledNode {
     };
     const { cpuMs = (): number => 0 } = options;
     this.health = new NodeHealth({ ...context, cpuMs, catalog: () => this.keyedGroups.catalog });
-    this.#slowMachines = new SlowMachines(context, cpuMs, options.tracer);
+    this.#slowMachines = new SlowMachines(context, { cpuMs, pulse: this.#options.pulse }, options.tracer);
     const runs = (this.runs = this.#createRuns(onFault));
     this.machines = this.#createMachines(deploys, onFault);
     this.#historyTrimmer = new HistoryTrimmer(context);

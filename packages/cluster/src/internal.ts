@@ -29,6 +29,7 @@ export { GroupMachines, isBuiltInMachine } from "./groups/group-machines.ts";
 export type { GroupCounts } from "./groups/group-replicas.ts";
 export { GROUPS_FILE } from "./groups/groups-file.ts";
 export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
+export type { Pulse } from "./health/machine-meter.ts";
 export type { NodeHooks } from "./node-options.ts";
 export { NodeAccess } from "./groups/node-access.ts";
 export { readAvailableCatalog, readAvailableView } from "./admin/available-view.ts";

@@ -7,6 +7,7 @@ import type { RangeLimits, startStep } from "@quorate/placement";
 import type { PassSigner } from "./actor-passes.ts";
 import type { RunnerLimits } from "./deploys/runner-pool.ts";
 import type { GroupMachinesOptions } from "./groups/group-machines.ts";
+import type { Pulse } from "./health/machine-meter.ts";
 import type { Warn } from "./runtime/warnings.ts";
 import type { ConnectArbiter } from "./standby/arbiter.ts";
 
@@ -69,6 +70,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly busyMs?: () => number;
   /** Returns the CPU time of the process, which tells a busy node from a starved one. The default returns 0. */
   readonly cpuMs?: () => number;
+  /** Tells a machine that waits for I/O from a pause of the process. Without it, only repeated waits are noticed. */
+  readonly pulse?: Pulse;
   readonly hooks: NodeHooks;
 }
 

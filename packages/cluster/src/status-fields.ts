@@ -46,6 +46,7 @@ export function statusFields(
     damage: damage === undefined ? "" : `${damage.file} at offset ${damage.offset}: ${damage.why}`,
     differences: hostStatus?.differences.join("\n") ?? "",
     fetching: hostStatus?.fetching.join(" ") ?? "",
+    ...(hostStatus?.error ? { failure: hostStatus.error.message } : {}),
     machineErrors: machineErrors.count,
     machineError: machineErrors.lastError,
     ...otherFields,

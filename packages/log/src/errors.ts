@@ -1,5 +1,5 @@
 import { type Refusal } from "@quorate/paxos";
-import { type Code, errorWithReason, type Outcome, QuorateError, type RequestId } from "@quorate/base";
+import { describeThrown, errorWithReason, type Outcome, QuorateError, reasonOf, type RequestId } from "@quorate/base";
 
 /**
  * Creates the error for a request to a node that does not lead the group. `outcome` is `unknown` if
@@ -259,32 +259,29 @@ export function logCorrupt(file: string, offset: number, why: string, cause?: un
 }
 
 /**
- * Codes of errors that are caused by the program or its options, not by damaged data.
- * `unreadableImage` returns these errors unchanged, because they already explain why this program
- * cannot use the log.
+ * Creates the error for a snapshot with intact checksums that the state machines cannot read. Another copy would have
+ * the same bytes, so the error never blames the disk.
  */
-const PROGRAM_ERRORS: ReadonlySet<Code> = new Set<Code>([
-  "BAD_OPTION",
-  "LOG_NEWER",
-  "LOG_OLDER",
-  "UNKNOWN_MACHINE",
-  "UPGRADE_FAILED",
-  "OUT_OF_RESOURCES",
-]);
+export function unreadableImage(group: number, slot: number, thrown: unknown): QuorateError {
+  const what = `the snapshot of group ${group} at slot ${slot} cannot be loaded`;
+  if (thrown instanceof QuorateError && thrown.code !== "LOG_CORRUPT") {
+    const { code, message, detail, cause } = thrown;
+    if (code !== "MACHINE_FAULT") return thrown;
+    return new QuorateError(code, "not-applied", `${what}. ${message}`, { ...detail, group, slot }, null, cause);
+  }
+  const words =
+    `${what}: the state machines cannot read it (${describeThrown(thrown)}). The checksums hold, so keep the data folder. ` +
+    `Start the node with the machines that wrote the snapshot, or with corrected ones`;
+  return new QuorateError("MACHINE_FAULT", "not-applied", words, { group, slot }, null, thrown);
+}
 
 /**
- * Creates the error for a snapshot whose image the state machines cannot read. Either this program
- * does not support the image, or its bytes are damaged.
+ * Returns the error for the callers of a replica that has stopped with `failure`. To a client, `MACHINE_FAULT` would say
+ * that its command was applied and has thrown, so it would try no other node.
  */
-export function unreadableImage(group: number, slot: number, cause: unknown): QuorateError {
-  if (cause instanceof QuorateError && PROGRAM_ERRORS.has(cause.code)) return cause;
-  const why = cause instanceof Error ? cause.message : String(cause);
-  return logCorrupt(
-    `snapshot of group ${group} at slot ${slot}`,
-    0,
-    `the state machines cannot read it: ${why}`,
-    cause,
-  );
+export function refusalAfter(failure: QuorateError): QuorateError {
+  if (failure.code !== "MACHINE_FAULT") return failure;
+  return new QuorateError("OUT_OF_RESOURCES", "not-applied", failure.message, failure.detail, null, failure);
 }
 
 /** Creates the error for a file in a newer format than this program knows. */
@@ -297,15 +294,12 @@ export function logNewer(file: string, version: number, known: number): QuorateE
   );
 }
 
-/**
- * Creates the error for a failed assertion in an engine. The engine then sends and records nothing
- * more.
- */
-export function assertionFailed(node: number, thrown: Error): QuorateError {
+/** Creates the error for a failed assertion or an unforeseen exception in a replica, which then sends and records nothing more. */
+export function assertionFailed(node: number, thrown: unknown): QuorateError {
   return new QuorateError(
     "ASSERTION",
     "not-applied",
-    `node ${node} stopped: ${thrown.message}. This is a bug in Quorate or a memory error. Keep a copy of the data folder, ` +
+    `node ${node} stopped: ${reasonOf(thrown)}. This is a bug in Quorate or a memory error. Keep a copy of the data folder, ` +
       "report the bug with the node's log, and restart the node",
     { node },
     null,

@@ -105,6 +105,7 @@ function adviceFor(
 
 function findProblems(id: number, report: Readonly<Record<string, string | number | undefined>>): readonly string[] {
   const problems: string[] = [];
+  if (report["failure"]) problems.push(`Node ${id} has failed: ${report["failure"]}`);
   if (report["diskFull"] === 1) problems.push(`Node ${id}: the disk is full: ${adviseOnFullDisk(report)}.`);
   if (report["diskStalled"] === 1) problems.push(`Node ${id}: the disk completes no writes. Check or replace it.`);
   if (report["avoidsLeading"]) problems.push(`Node ${id} avoids leading, because ${report["avoidsLeading"]}.`);

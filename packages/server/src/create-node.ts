@@ -68,8 +68,8 @@ export interface EmbeddedNode extends Quorate {
  *
  * @throws QuorateError `PORT_IN_USE`, `NOT_WRITABLE`, `FOLDER_IN_USE`, `WRONG_CLUSTER`, `WIPED`,
  * `NOT_FORMED`, `SUPERSEDED`, `LOG_CORRUPT`, `LOG_FAILED` or `BAD_OPTION`; `UNKNOWN_MACHINE`, `LOG_OLDER` or
- * `LOG_NEWER` if the data needs a machine or a version that is missing. After an error, nothing is
- * left running. On a full disk, it waits for space, and tells `onWaiting`.
+ * `LOG_NEWER` if the data needs a machine or a version that is missing; `MACHINE_FAULT` if a machine throws in its restore.
+ * After an error, nothing is left running. On a full disk, it waits for space, and tells `onWaiting`.
  * @example
  * ```ts
  * import { createNode } from "quorate";

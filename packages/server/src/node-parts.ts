@@ -48,7 +48,7 @@ import { EtcdAdmission } from "./security/etcd-admission.ts";
 import { NodeSecurity, type TokenSource } from "./security/node-security.ts";
 import { AddressesFile } from "./saved-addresses.ts";
 import { streamBackup } from "./snapshot/stream-backup.ts";
-import { watchSteps } from "./step-watchdog.ts";
+import { WATCHDOG_PULSE, watchSteps } from "./step-watchdog.ts";
 import { measureThreadPool } from "./thread-pool.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
 import { connect } from "./connect.ts";
@@ -330,6 +330,7 @@ export class NodeParts {
       runnerLimits: limits,
       busyMs: () => performance.eventLoopUtilization().active,
       cpuMs: measureCpuMs,
+      pulse: WATCHDOG_PULSE,
       portLimits: connectionLimits(this.#options, this.#settings),
       hooks: this.#createHooks(),
     });

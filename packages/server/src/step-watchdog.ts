@@ -3,10 +3,13 @@ import { debuglog } from "node:util";
 import { Worker } from "node:worker_threads";
 
 import { QuorateError } from "@quorate/base";
+import type { Pulse } from "@quorate/cluster";
 import { CALL_KINDS, type CallTracer, describeCall, type MachineCall, nameStep } from "@quorate/machine";
 
 /** A call is reported once it has run for this many seconds. */
 const REPORT_AFTER_S = 5;
+/** See `Pulse`. A machine that waits for twice as long is sure to be noticed. */
+const PULSE_MS = 100;
 /** Longer names and keys are cut. */
 const TEXT_LENGTH_MAX = 128;
 
@@ -19,6 +22,7 @@ interface SharedCall {
   readonly numbers: Float64Array;
   readonly machine: Uint16Array;
   readonly key: Uint16Array;
+  readonly beats: Uint32Array;
 }
 
 /**
@@ -26,11 +30,12 @@ interface SharedCall {
  * descriptor itself, because `process.stderr` of a worker goes through the blocked main thread.
  */
 const PROGRAM = `
-const { numbers, machine, key, Field, kinds, afterS } = require("node:worker_threads").workerData;
+const { numbers, machine, key, beats, Field, kinds, afterS, pulseMs } = require("node:worker_threads").workerData;
 const text = (codes) => JSON.stringify(String.fromCharCode(...codes.subarray(1, 1 + codes[0])))
   .replace(/[\\x7f-\\x9f]/g, (each) => "\\\\u00" + each.charCodeAt(0).toString(16));
 let serial = 0;
 let seconds = 0;
+setInterval(() => Atomics.add(beats, 0, 1), pulseMs);
 setInterval(() => {
   seconds = numbers[Field.serial] === serial ? seconds + 1 : 0;
   serial = numbers[Field.serial];
@@ -88,6 +93,12 @@ export function watchSteps(node: number, onError: (error: QuorateError) => void)
   };
 }
 
+/** Beats once `watchSteps` has started its thread. */
+export const WATCHDOG_PULSE: Pulse = {
+  periodMs: PULSE_MS,
+  count: () => (shared === null ? 0 : Atomics.load(shared.beats, 0)),
+};
+
 /**
  * V8 aborts at some allocations without an exception, so only a line that was written before the call can
  * name it. This waits for the reader: if a line were dropped, the operator would skip the wrong step.
@@ -111,13 +122,14 @@ function startWatchdog(onError: (error: QuorateError) => void): SharedCall {
     numbers: new Float64Array(new SharedArrayBuffer(8 * FIELD_COUNT)),
     machine: createText(),
     key: createText(),
+    beats: new Uint32Array(new SharedArrayBuffer(4)),
   };
   const report = (cause: unknown): void => {
     const words = "a worker thread cannot run, so this node will not log which step of a machine never ends";
     onError(new QuorateError("BAD_OPTION", "not-applied", words, {}, null, cause));
   };
   try {
-    const workerData = { ...call, Field, kinds: CALL_KINDS, afterS: REPORT_AFTER_S };
+    const workerData = { ...call, Field, kinds: CALL_KINDS, afterS: REPORT_AFTER_S, pulseMs: PULSE_MS };
     // The thread needs none of the application's loaders and options.
     new Worker(PROGRAM, { eval: true, workerData, execArgv: [], env: {} }).on("error", report).unref();
   } catch (cause) {

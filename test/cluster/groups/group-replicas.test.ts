@@ -122,30 +122,22 @@ test("the counts follow the openings and the leaders", () => {
 });
 
 test("a replica that stops no longer serves, and its error comes before that of a halted one", () => {
-  const { replicas, reported, opened } = start();
+  const { replicas, opened } = start();
   const [second, third] = [opened(2, 1), opened(3, 1)];
   assert.equal(replicas.error, null);
   second.set({ halt: failure("DIVERGED") });
   assert.equal(replicas.error!.code, "DIVERGED");
   third.set({ leader: 0, error: failure("LOG_CORRUPT") });
-  assert.deepEqual([replicas.error!.code, replicas.find(3), reported], ["LOG_CORRUPT", null, ["LOG_CORRUPT"]]);
+  assert.deepEqual([replicas.error!.code, replicas.find(3)], ["LOG_CORRUPT", null]);
 });
 
-test("each stop is reported once, each code at a limited rate, and the end of the node not at all", async () => {
-  for (const [code, pauseMs, count] of [
-    ["LOG_CORRUPT", 1_000, 1],
-    ["LOG_CORRUPT", 60_000, 2],
-    ["CLOSED", 60_000, 0],
-  ] as const) {
-    const { clock, replicas, openings, reported, opened } = start();
-    openings[0].done(failure(code));
-    await clock.pass(pauseMs);
-    opened(3, 0).set({ error: failure(code) });
-    replicas.findStopped();
-    await clock.pass(60_000);
-    replicas.findStopped();
-    assert.deepEqual([replicas.errors.length, reported.length], [2, count]);
-  }
+test("each failure that the host announces is reported, and the end of the node is not", () => {
+  const { replicas, openings, reported, opened } = start();
+  openings[0].done(failure("CLOSED"));
+  opened(3, 0);
+  assert.deepEqual([replicas.stoppedGroups, reported], [[2], []]);
+  openings[1].onFailed(failure("MACHINE_FAULT"));
+  assert.deepEqual([replicas.stoppedGroups, replicas.find(3), reported], [[2, 3], null, ["MACHINE_FAULT"]]);
 });
 
 test("the start waits until each replica has a leader, has stopped or fetches, but only a second once all are open", async () => {

@@ -8,9 +8,10 @@ function start() {
   const warnings: string[] = [];
   const machines = [{ name: "seats", reducer: {} }, { name: "index" }, { name: "quorate.app" }];
   let usedMs = 0;
+  let beats = 0;
   const slow = new SlowMachines(
     { clock, machines, warn: (_kind, what) => warnings.push(what) },
-    () => usedMs,
+    { cpuMs: () => usedMs, pulse: { periodMs: 100, count: () => beats } },
     undefined,
   );
   const tracer = slow.tracer!;
@@ -18,12 +19,21 @@ function start() {
     usedMs += ms;
     clock.freeze(ms);
   };
-  const applyBatch = ({ machine = "seats", commands = 1, cpuMs = 0, waitMs = 0 }) => {
+  const wait = (ms: number) => {
+    beats += Math.floor(ms / 100);
+    clock.freeze(ms);
+  };
+  const pause = (ms: number) => {
+    beats += Math.sign(ms);
+    clock.freeze(ms);
+  };
+  const applyBatch = ({ machine = "seats", commands = 1, cpuMs = 0, waitMs = 0, pausedMs = 0 }) => {
     tracer.enter({ machine: "index", during: "dueMs" });
     for (let count = 0; count < commands; count++) {
       for (const during of ["checkCommand", "dueMs", "apply"]) tracer.enter({ machine, during });
       compute(cpuMs);
-      clock.freeze(waitMs);
+      wait(waitMs);
+      pause(pausedMs);
     }
     tracer.leave();
   };
@@ -33,7 +43,17 @@ function start() {
       await clock.pass(thenMs);
     }
   };
-  return { clock, warnings, tracer, compute, applyBatch, takeTurns, notices: () => slow.status().slowMachines ?? "" };
+  return {
+    clock,
+    warnings,
+    tracer,
+    compute,
+    wait,
+    pause,
+    applyBatch,
+    takeTurns,
+    notices: () => slow.status().slowMachines ?? "",
+  };
 }
 
 const times = (count: number, ...turns: object[]) => Array.from({ length: count }, () => turns).flat();
@@ -59,9 +79,10 @@ for (const { what, turns, notice } of [
     turns: times(4, { machine: "index", waitMs: 150 }),
     notice: /"index" .* no synchronous I\/O/u,
   },
+  { what: "I/O in some commands", turns: times(3, { waitMs: 2_000 }, { cpuMs: 1 }), notice: /"seats" .* 200\d ms/u },
   { what: "moderate commands in separate turns", turns: times(50, { cpuMs: 20 }) },
   { what: "a long replay of fast commands", turns: times(3, { commands: 4_000, cpuMs: 0.05 }) },
-  { what: "pauses of the process", turns: times(5, { waitMs: 5_000 }, { cpuMs: 1 }) },
+  { what: "pauses of the process", turns: times(5, { pausedMs: 5_000 }, { cpuMs: 1 }) },
   { what: "one long garbage collection", turns: [{ cpuMs: 5_000 }, ...times(5, { cpuMs: 1 })] },
   { what: "rare garbage collections", turns: times(5, { cpuMs: 200, thenMs: 400_000 }) },
   {
@@ -78,18 +99,25 @@ for (const { what, turns, notice } of [
 }
 
 test("one long snapshot is enough, unless the process was paused", async () => {
-  const { clock, tracer, compute, notices } = start();
+  const { clock, tracer, compute, pause, notices } = start();
   compute(5_000);
-  tracer.measure("seats", "snapshot", () => clock.freeze(9_000));
+  tracer.measure("seats", "snapshot", () => pause(9_000));
   tracer.measure("index", "snapshot", () => compute(1_500));
   await clock.settle();
   assert.match(notices(), /^machine "index" .* 1500 ms with a snapshot or audit\. Yield its image lazily.*$/u);
 });
 
-test("the log names a machine once a minute, and the status forgets it", async () => {
+test("one restore that waits for I/O is enough", async () => {
+  const { clock, tracer, wait, notices } = start();
+  tracer.measure("index", "restore", () => wait(8_000));
+  await clock.settle();
+  assert.match(notices(), /^machine "index" .* 8000 ms with a restore/u);
+});
+
+test("the log names a machine ever more rarely, and the status forgets it", async () => {
   const { clock, takeTurns, notices, warnings } = start();
-  await takeTurns(times(100, { cpuMs: 1_000 }));
-  assert.equal(warnings.length, 2);
+  await takeTurns(times(360, { cpuMs: 10_000 }));
+  assert.equal(warnings.length, 6, "in the first hour");
   await clock.pass(600_000);
   assert.equal(notices(), "");
 });

@@ -4,11 +4,11 @@ import { decodeCbor } from "@quorate/base";
 import { compose, fromReducer } from "@quorate/machine";
 import { type ClusterOptions, MemoryCluster, wordsDefinition } from "../memory-cluster.ts";
 
-/** Each command takes `commandMs` by the clocks of the node that applies it. */
+/** Each command takes `commandMs` by the clocks of the node that applies it, and each image `imageMs`. */
 class SlowCluster extends MemoryCluster {
   readonly spentMs: Map<number, number>;
 
-  constructor(commandMs: number, options: Partial<ClusterOptions> = {}) {
+  constructor(commandMs: number, options: Partial<ClusterOptions> = {}, imageMs: number = 0) {
     const spentMs = new Map<number, number>();
     const apply =
       (node: number): typeof wordsDefinition.apply =>
@@ -16,9 +16,25 @@ class SlowCluster extends MemoryCluster {
         spentMs.set(node, (spentMs.get(node) ?? 0) + commandMs);
         return wordsDefinition.apply(...step);
       };
+    const machineOf = (node: number) => {
+      const plain = fromReducer({ ...wordsDefinition, apply: apply(node) });
+      const slowDown = (machine) => {
+        const image = machine.image.bind(machine);
+        machine.image = () => {
+          spentMs.set(node, (spentMs.get(node) ?? 0) + imageMs);
+          return image();
+        };
+        return machine;
+      };
+      const restore = (context, version: number) => {
+        const inner = plain.restore(context, version);
+        return { push: (chunk: Uint8Array) => inner.push(chunk), end: () => slowDown(inner.end()) };
+      };
+      return compose([{ ...plain, restore }], { auditedOften: [plain.name] });
+    };
     super({
       ...options,
-      machine: (node) => compose([fromReducer({ ...wordsDefinition, apply: apply(node) })]),
+      machine: machineOf,
       clock: (time, node, isAlive) => {
         const nowMs = (): number => time.nowMs + (spentMs.get(node) ?? 0);
         return { ...time.clock(isAlive), nowMs, wallMs: nowMs, uptimeMs: nowMs };
@@ -88,3 +104,23 @@ for (const { what, commandMs, isSaved = false, copies } of [
     assert.equal(cluster.spentMs.get(4) ?? 0, copies === 0 ? 50 * commandMs : 0);
   });
 }
+
+test("slow audits cause no checkpoint, take a small share of the time, and are not all replayed", () => {
+  const imageMs = 1_500;
+  const cluster = new SlowCluster(0, { nodes: 1 }, imageMs);
+  const countImages = (): number => cluster.spentMs.get(1)! / imageMs;
+  const client = cluster.client(3_600_000).open();
+  for (let number = 0; number < 150; number++) {
+    client.appended(`word ${number}`);
+    cluster.time.run(10_000);
+  }
+  const images = countImages();
+  assert.equal(cluster.node(1).replica!.state().checkpointTo, 0);
+  assert.ok(images >= 10 && images <= 15, `${images} audits in 25 minutes`);
+
+  cluster.kill(1);
+  cluster.open(1);
+  cluster.awaitLeader();
+  assert.equal(cluster.read(1, "linearizable").length, 150);
+  assert.ok(countImages() - images <= 5, `${countImages() - images} audits in the replay`);
+});

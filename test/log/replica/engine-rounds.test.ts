@@ -96,10 +96,10 @@ test("a leader that cannot apply its entries proposes no more", () => {
   }
 });
 
-test("an entry that is no batch stops only this replica; other errors go to the host", () => {
-  const { replica, calls, turn } = startReplica();
-  turn({ chosen: [batchAt(1, { bytes: Uint8Array.of(1, 2, 3) })] }, {});
-  assert.deepEqual([replica.failure?.code, calls.take("output").length], ["LOG_CORRUPT", 1]);
+test("an entry that is no batch is reported to the host with its slot; other errors go there as they are", () => {
+  const { turn } = startReplica();
+  const chosen = [batchAt(1, { bytes: Uint8Array.of(1, 2, 3) })];
+  assert.throws(() => turn({ chosen }), { code: "LOG_CORRUPT", message: /slot 1/ });
   for (const thrown of [new Error("a bug"), Object.assign(new Error("a bug"), { code: "LOG_CORRUPT" })]) {
     const other = startReplica();
     other.composite.step = () => {

@@ -203,7 +203,7 @@ test("sessions and their results must be complete and in ascending order, and ea
   );
 });
 
-test("what a machine throws at its image is damage, unless it is a refusal or a lack of stack", () => {
+test("what a machine throws at its image is its own fault, unless it is a refusal or a lack of stack", () => {
   const image = imageBytes(busyLog().composite.image());
   const foreign = { name: "QuorateError", code: "LOG_OLDER" };
   const throwing = (thrown: unknown) => () => {
@@ -212,8 +212,8 @@ test("what a machine throws at its image is damage, unless it is a refusal or a 
   for (const [end, code] of [
     [overflow, "OUT_OF_RESOURCES"],
     [throwing(Object.assign(new Error("of another copy"), foreign)), "LOG_OLDER"],
-    [throwing(foreign), "LOG_CORRUPT"],
-    [throwing(new Error("other")), "LOG_CORRUPT"],
+    [throwing(foreign), "MACHINE_FAULT"],
+    [throwing(new Error("other")), "MACHINE_FAULT"],
   ])
     assert.throws(() => restored(compose([notes, { ...alarms, restore: () => ({ push() {}, end }) }]), image), {
       code,

@@ -95,6 +95,9 @@ export class MemoryReplica implements Replica, Listener {
       members: () => membership.members,
       mainMembers: () => membership.members,
       machinesOf: () => store.composite.machines,
+      onUnprepared: (_machine, _version, thrown) => {
+        throw thrown;
+      },
     });
     this.#applyTo(log.entries.length);
     log.join(sender.node, this);

@@ -17,6 +17,11 @@ export interface NodeAnswer {
   readonly [field: string]: string | number | undefined;
 }
 
+/** Whether the node answers, but has stopped serving. The state of an older node does not always show that. */
+export function hasFailed({ state, error = "" }: NodeAnswer): boolean {
+  return state === "failed" || error !== "";
+}
+
 /**
  * Explains why no node leads. Returns "" if a node leads.
  *
@@ -50,7 +55,8 @@ export function explainMissingLeader(answers: readonly NodeAnswer[]): string {
     .filter((voter) => !respondingVoters.includes(voter))
     .map((voter) => {
       const answer = answers.find(({ node }) => node === voter);
-      if (answer !== undefined) return `node ${voter} at ${answer.endpoint}: ${answer.why ?? "it lost its vote"}`;
+      if (answer !== undefined)
+        return `node ${voter} at ${answer.endpoint}: ${answer.why ?? (hasFailed(answer) ? "it has failed" : "it lost its vote")}`;
       const other = silentEndpoints.shift();
       return other === undefined ? `node ${voter}: its address is not known` : `${other.endpoint}: ${other.why}`;
     });

@@ -9,7 +9,7 @@ import { printOldDataAdvice } from "../shared/old-data.ts";
 import { type CommonOptions, withCluster } from "../shared/options.ts";
 import { printJson, printMessage, printTable } from "../shared/output.ts";
 import { describeHaltedStores, findHaltedStores } from "./halted-stores.ts";
-import { explainLostVotes, explainMissingLeader, explainNonMembers, type NodeAnswer } from "./quorum.ts";
+import { explainLostVotes, explainMissingLeader, explainNonMembers, hasFailed, type NodeAnswer } from "./quorum.ts";
 
 const TIMEOUT_MS = 1_500;
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
@@ -32,7 +32,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
     else {
       const rows = answers.map((answer) => [
         answer.endpoint,
-        ...COLUMNS.map((column) => answer[column] ?? (column === "role" ? answer.state! : "-")),
+        ...COLUMNS.map((column) => (column === "role" ? roleOf(answer) : (answer[column] ?? "-"))),
         ...[answer["dataBytes"], answer["cacheBytes"]].map((bytes) =>
           bytes === undefined ? "-" : showBytes(Number(bytes)),
         ),
@@ -40,6 +40,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
       printTable(["endpoint", ...COLUMNS, "dataOnDisk", "cache"], rows);
       for (const line of [
         ...unreachableIn(answers),
+        ...failuresIn(answers),
         ...differencesIn(answers),
         ...haltsIn(answers),
         ...(haltedStores === null ? [] : describeHaltedStores(haltedStores)),
@@ -106,6 +107,19 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
   if (all.some(({ why }) => why === undefined)) return all;
   const tried = all.map(({ endpoint, why }) => `${endpoint}: ${why}`).join("; ");
   throw new QuorateError("NO_REPLICA", "not-applied", `no node answered. ${tried}. Start a cluster with: quorate up`);
+}
+
+function roleOf(answer: NodeAnswer): string {
+  return hasFailed(answer) ? "failed" : (answer.role ?? answer.state!);
+}
+
+function failuresIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers
+    .filter(hasFailed)
+    .map(
+      ({ node, failure, error }) =>
+        `node ${node} has failed, and serves nothing until it is restarted: ${failure ?? error}`,
+    );
 }
 
 function unreachableIn(answers: readonly NodeAnswer[]): readonly string[] {

@@ -211,5 +211,7 @@ export interface ReplicaReport {
   readonly halt?: string;
   /** Code of the error that stopped the replica; empty if there was none. */
   readonly error?: string;
+  /** Why the node has stopped serving; missing unless `state` is `failed`. */
+  readonly failure?: string;
   readonly [counter: string]: string | number | undefined;
 }

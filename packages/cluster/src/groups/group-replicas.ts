@@ -12,12 +12,6 @@ import type { GroupMachines } from "./group-machines.ts";
 /** Milliseconds between two checks whether all replicas serve. */
 const POLL_MS = 10;
 
-/**
- * Minimum time between two reports with the same error code, in milliseconds. If there is one
- * cause, such as a damaged disk, many replicas stop with the same code.
- */
-const REPORT_INTERVAL_MS = 10_000;
-
 /** What {@link GroupReplicas} needs from its node. */
 export interface GroupReplicasContext {
   /** The id of this node. */
@@ -59,8 +53,6 @@ interface LocalReplica {
 export class GroupReplicas {
   readonly #context: GroupReplicasContext;
   readonly #replicas = new Map<number, LocalReplica>();
-  /** When an error was last reported, by its code. */
-  readonly #reportedMs = new Map<string, number>();
   #priorities: readonly number[] = [];
 
   constructor(context: GroupReplicasContext) {
@@ -96,6 +88,11 @@ export class GroupReplicas {
     return this.#replicas.get(group)?.error ?? null;
   }
 
+  /** The numbers of the groups whose replicas have stopped. */
+  get stoppedGroups(): readonly number[] {
+    return [...this.#replicas].filter(([, { error }]) => error !== null).map(([group]) => group);
+  }
+
   /** The errors of the replicas that have stopped. */
   get errors(): readonly QuorateError[] {
     return [...this.#replicas.values()].flatMap(({ error }) => error ?? []);
@@ -115,7 +112,7 @@ export class GroupReplicas {
   open(host: Host, group: number, knownGroups: KnownGroups): void {
     const record = findKnownGroup(knownGroups, group);
     if (this.#replicas.has(group) || record === undefined) return;
-    const { node, machines, upgradesAutomatically, beforeOpen, observe } = this.#context;
+    const { node, machines, upgradesAutomatically, beforeOpen, observe, report } = this.#context;
     if (this.#priorities.length < knownGroups.groups.length)
       this.#priorities = electionPriorities(knownGroups.groups, node);
     const local: LocalReplica = { replica: null, served: null, leader: 0, error: null };
@@ -129,6 +126,10 @@ export class GroupReplicas {
       priority: this.#priorities[group - FIRST_KEYED_GROUP]!,
       leavesWhenRemoved: true,
       onLeft: () => this.#replicas.delete(group),
+      onFailed: (error: QuorateError): void => {
+        markStopped(local, error);
+        report(error);
+      },
     };
     host.open(beforeOpen(options), (error, replica) => {
       if (error === null) {
@@ -136,13 +137,8 @@ export class GroupReplicas {
         local.served = withConfirmedRefusals(withFreshSnapshots(observe(replica)));
         replica.followLeader((leader) => this.#handleLeader(local, leader));
         this.#handleLeader(local, replica.state().leader);
-      } else this.#stop(local, error);
+      } else markStopped(local, error);
     });
-  }
-
-  /** Reports replicas that have stopped. Must be called regularly. */
-  findStopped(): void {
-    for (const local of this.#replicas.values()) if (local.leader === 0) this.#checkStopped(local);
   }
 
   /**
@@ -166,28 +162,16 @@ export class GroupReplicas {
 
   #handleLeader(local: LocalReplica, leader: number): void {
     local.leader = leader;
-    // A replica that stops has no leader any more.
-    if (leader === 0) this.#checkStopped(local);
+    // A replica that ends with its node, or leaves its group, has no leader any more.
+    const error = leader === 0 ? local.replica!.state().error : null;
+    if (error !== null) markStopped(local, error);
   }
+}
 
-  #checkStopped(local: LocalReplica): void {
-    const error = local.replica?.state().error ?? null;
-    if (error !== null) this.#stop(local, error);
-  }
-
-  #stop(local: LocalReplica, error: QuorateError): void {
-    if (local.error !== null) return;
-    local.error = error;
-    // From now on, the client port passes requests on to the leader, as if this node had no
-    // replica.
-    local.served = null;
-    // The whole node stops, so this is no failure of the group.
-    if (error.code === "CLOSED") return;
-    const nowMs = this.#context.clock.nowMs();
-    if (nowMs - (this.#reportedMs.get(error.code) ?? -Infinity) < REPORT_INTERVAL_MS) return;
-    this.#reportedMs.set(error.code, nowMs);
-    this.#context.report(error);
-  }
+function markStopped(local: LocalReplica, error: QuorateError): void {
+  local.error ??= error;
+  // From now on, the client port passes requests on to the leader, as if this node had no replica.
+  local.served = null;
 }
 
 /**

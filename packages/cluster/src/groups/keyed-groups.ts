@@ -147,7 +147,6 @@ export class KeyedGroups {
     if (missing.length > 0) throw missingMachines(this.#context.node, missing);
     await this.#replicas.untilServed(LEADER_WAIT_MS, (group) => this.#host!.status().fetching.includes(group));
     await untilReplayed(clock, this.#replicas.all);
-    this.#replicas.findStopped();
     // A rolling upgrade must stop here, or these groups would lose one replica after the other.
     const lack = this.#replicas.errors.find(({ code }) => LACKS_MACHINE.has(code));
     if (lack !== undefined) throw lack;
@@ -255,7 +254,9 @@ export class KeyedGroups {
   /** Why keyed machines do not serve on this node; empty if they do, or if it has none. */
   get problem(): string {
     if (this.#knownGroups === null && !this.#needsGroups) return "";
-    if (this.#replicas.error !== null) return this.#replicas.error.message;
+    const { error, stoppedGroups } = this.#replicas;
+    if (stoppedGroups.length > 1) return `groups ${stoppedGroups.join(", ")} have stopped. ${error!.message}`;
+    if (error !== null) return error.message;
     const [group] = this.#replicas.groupsWithoutLeader;
     if (group !== undefined) return `group ${group} has no leader`;
     if (this.#knownGroups !== null) return "";
@@ -302,7 +303,6 @@ export class KeyedGroups {
       if (command !== null && !this.#closing.signal.aborted) await this.#call(command);
     } finally {
       await this.#save();
-      this.#replicas.findStopped();
     }
     const areGroupsKnown = this.#knownGroups !== null || !this.#needsGroups;
     const followsCatalog = !this.#isCatalogOutdated && this.#watch!.isWatching;

@@ -4,8 +4,9 @@
  * 1. Consecutive calls of one machine for the same work form a run. The clock is read only at its ends, so a batch
  *    costs a few readings, however many commands it has.
  * 2. A run counts only if its calls are slow on average. A long replay of fast commands is no fault of the machine.
- * 3. A pause of the process is taken out: a run counts for no more than the CPU time that was used, or the length of
- *    the run before it. The latter reveals a machine that always waits for synchronous I/O.
+ * 3. A pause of the process is taken out. A run counts for no more than the largest of: the CPU time that it has used,
+ *    the time for which another thread has kept running, and the length of the run before it. The last two reveal a
+ *    machine that waits for synchronous I/O: once and for long, or briefly in each call.
  * 4. The runs of one turn of the event loop are added up. A long sum is a stall.
  */
 import type { Clock } from "@quorate/base";
@@ -37,9 +38,20 @@ export interface Stall {
   readonly calls: number;
 }
 
-export interface MachineMeterOptions {
-  readonly clock: Clock;
+/** A counter that another thread raises periodically. It stands still while the whole process is paused. */
+export interface Pulse {
+  readonly periodMs: number;
+  count(): number;
+}
+
+/** What tells the work of a machine from a pause of its process. */
+export interface ProcessClocks {
   readonly cpuMs: () => number;
+  readonly pulse?: Pulse | undefined;
+}
+
+export interface MachineMeterOptions extends ProcessClocks {
+  readonly clock: Clock;
   readonly names: readonly string[];
   /** Learns of all calls too. */
   readonly next: CallTracer | undefined;
@@ -60,6 +72,7 @@ export class MachineMeter implements CallTracer {
   readonly #tallies: ReadonlyMap<string, Partial<Record<MachineWork, Tally>>>;
   #running: Tally | null = null;
   #beganMs = 0;
+  #beganPulse = 0;
   #calls = 0;
   #cpuReading = { atMs: -Infinity, cpuMs: 0 };
 
@@ -112,13 +125,24 @@ export class MachineMeter implements CallTracer {
       this.#cpuReading = { atMs: nowMs, cpuMs: this.#options.cpuMs() };
     this.#running = tally;
     this.#beganMs = nowMs;
+    this.#beganPulse = this.#options.pulse?.count() ?? 0;
     this.#calls = 0;
+  }
+
+  /** For how long at most the process has run during the present run; 0 if nothing shows that it has. */
+  get #awakeMs(): number {
+    const { pulse } = this.#options;
+    if (pulse === undefined) return 0;
+    const beats = pulse.count() - this.#beganPulse;
+    // The end of a pause brings one overdue beat.
+    return beats <= 1 ? 0 : (beats + 1) * pulse.periodMs;
   }
 
   #endRun(tally: Tally, runMs: number): void {
     const { clock, cpuMs } = this.#options;
     let ms = runMs;
-    if (runMs >= NOTABLE_MS) ms = Math.min(runMs, Math.max(cpuMs() - this.#cpuReading.cpuMs, tally.lastRunMs));
+    if (runMs >= NOTABLE_MS)
+      ms = Math.min(runMs, Math.max(cpuMs() - this.#cpuReading.cpuMs, this.#awakeMs, tally.lastRunMs));
     tally.lastRunMs = runMs;
     if (ms <= FAST_CALL_MS * this.#calls) return;
     tally.ms += ms;

@@ -1,11 +1,14 @@
+import { nextBackoffMs } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import type { CallTracer, MachineWork } from "@quorate/machine";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
-import { MachineMeter, type Stall } from "./machine-meter.ts";
+import { MachineMeter, type ProcessClocks, type Stall } from "./machine-meter.ts";
 
 /** A stall is forgotten after this time. */
 const REMEMBERED_MS = 600_000;
-const WARNING_PAUSE_MS = 60_000;
+/** While a machine stays slow, the pause between two warnings doubles. */
+const WARNING_PAUSE_MS_MIN = 60_000;
+const WARNING_PAUSE_MS_MAX = 3_600_000;
 /** A garbage collection uses CPU time too, and may hit any machine. So stalls must recur. */
 const STALLS_MIN = 3;
 /** Rare work may not recur in time, so one stall of this length is enough. */
@@ -51,6 +54,8 @@ interface StallHistory {
   /** The times of the last `STALLS_MIN` stalls. */
   stalledMs: readonly number[];
   warnedMs: number;
+  /** The pause after the last warning. */
+  pauseMs: number;
   notice: { readonly text: string; readonly atMs: number } | null;
 }
 
@@ -64,12 +69,14 @@ export class SlowMachines implements NodePart {
   readonly #histories = new Map<string, StallHistory>();
 
   /** @param next - a tracer that must learn of all calls too. */
-  constructor(context: SlowMachinesContext, cpuMs: () => number, next: CallTracer | undefined) {
+  constructor(context: SlowMachinesContext, clocks: ProcessClocks, next: CallTracer | undefined) {
     const { clock, machines } = context;
     const names = machines.map(({ name }) => name).filter((name) => !name.startsWith("quorate."));
     this.#context = context;
     this.tracer =
-      names.length === 0 ? next : new MachineMeter({ clock, cpuMs, names, next, onStall: (stall) => this.#add(stall) });
+      names.length === 0
+        ? next
+        : new MachineMeter({ ...clocks, clock, names, next, onStall: (stall) => this.#add(stall) });
   }
 
   status(): StatusFields {
@@ -86,13 +93,16 @@ export class SlowMachines implements NodePart {
   #add(stall: Stall): void {
     const nowMs = this.#context.clock.nowMs();
     const id = `${stall.machine}@${stall.work}`;
-    const history = this.#histories.get(id) ?? { stalledMs: [], warnedMs: -Infinity, notice: null };
+    const history = this.#histories.get(id) ?? { stalledMs: [], warnedMs: -Infinity, pauseMs: 0, notice: null };
     this.#histories.set(id, history);
     history.stalledMs = [...history.stalledMs.filter((atMs) => this.#isRecent(atMs)), nowMs].slice(-STALLS_MIN);
     const isEnoughAlone = WORK_KINDS[stall.work].isRare && stall.ms >= RARE_STALL_MS;
     if (history.stalledMs.length < STALLS_MIN && !isEnoughAlone) return;
     history.notice = { text: this.#describe(stall), atMs: nowMs };
-    if (nowMs - history.warnedMs < WARNING_PAUSE_MS) return;
+    const quietMs = nowMs - history.warnedMs - history.pauseMs;
+    if (quietMs < 0) return;
+    history.pauseMs =
+      quietMs > WARNING_PAUSE_MS_MAX ? WARNING_PAUSE_MS_MIN : nextBackoffMs(history.pauseMs, WARNING_PAUSE_MS_MAX);
     history.warnedMs = nowMs;
     this.#context.warn("machine-slow", history.notice.text);
   }

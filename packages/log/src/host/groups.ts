@@ -5,13 +5,12 @@ import {
   type Engine,
   FIRST_ORDER_STATE,
   type MembershipEpoch,
-  InvariantError,
   must,
   type Member,
   type Members,
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
-import { assertionFailed, leftGroup, limitsTooLow, logCorrupt } from "../errors.ts";
+import { leftGroup, limitsTooLow, logCorrupt } from "../errors.ts";
 import { CheckpointQueue } from "../replica/context/checkpoint-queue.ts";
 import { AuditBudget } from "../replica/context/audit-budget.ts";
 import { GroupReplica } from "../replica/group-replica.ts";
@@ -24,7 +23,7 @@ import type { RecoveredGroup, SnapshotHead } from "../wal/group-log.ts";
 import { entryBytesMax } from "../wal/limits.ts";
 import { GroupStore } from "../store/group-store.ts";
 import { createReplicaContext } from "./create-replica-context.ts";
-import { MAIN_GROUP, stopsOnlyGroup } from "./failure-scope.ts";
+import { type Failure, judgeFailure, MAIN_GROUP } from "./failure-scope.ts";
 import type { FailedGroup, StoredGroup } from "./host-interface.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { GroupsContext } from "./groups-context.ts";
@@ -45,7 +44,10 @@ interface GroupOpening {
 }
 
 /** What a running replica keeps of its options. `machine` may become its state, which a snapshot must be able to free. */
-type KeptOptions = Pick<ReplicaOptions, "group"> & { readonly onLeft?: ReplicaOptions["onLeft"] };
+type KeptOptions = Pick<ReplicaOptions, "group"> & {
+  readonly onLeft?: ReplicaOptions["onLeft"];
+  readonly onFailed?: ReplicaOptions["onFailed"];
+};
 
 /** The groups of one node. Opens a group by restoring its snapshot and starting its replica. */
 export class Groups {
@@ -310,11 +312,9 @@ export class Groups {
       const timeline = this.#context.timeline();
       if (timeline.number > 0) obey(engine, group, timeline);
     } catch (thrown) {
-      if (thrown instanceof QuorateError) return this.#refuse(opening, thrown);
-      if (thrown instanceof InvariantError) return this.#refuse(opening, assertionFailed(options.id, thrown));
-      throw thrown;
+      return this.#refuse(opening, thrown);
     }
-    const kept = { group, onLeft: opening.options.onLeft };
+    const kept = { group, onLeft: opening.options.onLeft, onFailed: opening.options.onFailed };
     const groupFields = {
       store,
       onRemoved: (): void => {
@@ -356,12 +356,26 @@ export class Groups {
    * Reports that a group cannot be opened. For example, the log of the group may be damaged and lack
    * votes of this node. Without them, the node could vote for other entries in the same slots.
    */
-  #refuse({ options, done }: GroupOpening, error: QuorateError): void {
-    const { group } = options;
-    this.#context.callbacks.refuse(done, error);
-    if (!stopsOnlyGroup(group, error)) return this.#context.fail(error);
-    this.#requestedGroups.delete(group);
-    this.#failures.set(group, error);
+  #refuse({ options, done }: GroupOpening, thrown: unknown): void {
+    const failure = judgeFailure(this.#context.options.id, options.group, thrown);
+    this.#context.callbacks.refuse(done, failure.error);
+    this.#stop(options, failure);
+  }
+
+  /** Ends a replica whose turn has thrown, and the whole node if that is necessary. */
+  fail(group: number, thrown: unknown): void {
+    this.#stop(this.#options.get(group)!, judgeFailure(this.#context.options.id, group, thrown));
+  }
+
+  #stop({ group, onFailed }: KeptOptions, { stops, error }: Failure): void {
+    if (stops === "node") return this.#context.fail(error);
+    const replica = this.#replicas.get(group);
+    if (replica !== undefined) replica.end(error);
+    else {
+      this.#requestedGroups.delete(group);
+      this.#failures.set(group, error);
+    }
+    this.#context.callbacks.add(() => onFailed?.(error), null, undefined);
   }
 }
 

@@ -182,6 +182,11 @@ export interface ReplicaOptions {
   readonly isTrusted?: boolean;
   /** Called if a step fails on this replica, or if the replica halts. By default, nothing is called. */
   readonly onProblem?: (error: QuorateError) => void;
+  /**
+   * Called once if this replica cannot start or has stopped, while the node goes on. If the node stops, as it does
+   * with group 1, `HostOptions.onFailed` is called instead. By default, nothing is called.
+   */
+  readonly onFailed?: (error: QuorateError) => void;
   /** Called when this replica leads, and has a new request for the arbiter (`ReplicaState.standby`). */
   readonly onMarkRequested?: () => void;
   /** Observes everything that the replica does. The default is none. */

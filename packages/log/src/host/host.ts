@@ -16,18 +16,18 @@
  * - A turn reads the clock after its messages have arrived, and before it sends any. Leases rely on this.
  * - No group opens before the node has formed or joined its cluster.
  * - A broken invariant, or any failure of the main group, stops the node. Errors that concern only one other group
- *   stop only its replica (`stopsOnlyGroup`).
+ *   stop only its replica (`failure-scope.ts`).
  * - A host that fails with an open WAL keeps its claim on the folder until it is closed: writes may be in flight.
  */
-import { argument, type Clock, QuorateError } from "@quorate/base";
+import { argument, type Clock, type QuorateError } from "@quorate/base";
 import type { Composite } from "@quorate/machine";
-import { InvariantError, must, type Sender } from "@quorate/paxos";
+import { must, type Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { MeteredDisk } from "../disk/metered-disk.ts";
 import { SNAPSHOT_FOLDER } from "../format/snapshot-format.ts";
 import { WAL_FOLDER } from "../wal/format.ts";
 import { RetryingDisk } from "../disk/retrying-disk.ts";
-import { assertionFailed, closed, mayRejoin, oldCopy } from "../errors.ts";
+import { closed, mayRejoin, oldCopy } from "../errors.ts";
 import { CallbackQueue } from "../replica/context/callback-queue.ts";
 import { Counters } from "../replica/context/counters.ts";
 import type { IdleTime } from "../replica/context/log-clock.ts";
@@ -38,7 +38,6 @@ import { BlockReader } from "../store/block-reader.ts";
 import type { Announcement, OldCopy, Relay } from "../transport/transport.ts";
 import { DataFolder, type OpenedFolder } from "./data-folder.ts";
 import { calmHeartbeatMsOf } from "./heard-process.ts";
-import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";
 import { checkOptions, HOST_ARGUMENTS, type HostOptions, type ReplicaOptions } from "./host-options.ts";
 import type { DiskUse, Host, HostStatus, StoredGroup } from "./host-interface.ts";
 import { afterIdentityWrites, clusterIdOf, writeIdentityInOrder } from "./identity.ts";
@@ -406,16 +405,7 @@ class RunningHost implements Host {
     for (const { options, done } of this.#pendingGroups.takeAll()) groups.open(formation.identity, options, done);
   }
 
-  /**
-   * Runs a turn of every group that was woken or is due. If a replica fails, it no longer votes.
-   * These errors stop the whole node:
-   *
-   * - an engine finds a broken invariant;
-   * - a state machine runs out of memory or stack. The state of this replica may then be wrong,
-   *   even if other replicas have applied the same command correctly.
-   * - group 1 fails for any reason. For example, its log needs a version of a state machine that this
-   *   program does not support.
-   */
+  /** Runs a turn of every group that was woken or is due. A replica that throws may have a torn state, so it must end. */
   #takeTurns(nowMs: number): void {
     const { groups, nodeWatch, upkeep } = this.#parts!;
     const { replicas } = groups;
@@ -425,10 +415,8 @@ class RunningHost implements Host {
       try {
         replica?.turn(nowMs, woken.get(group));
       } catch (thrown) {
-        if (!(thrown instanceof InvariantError) && !(thrown instanceof QuorateError)) throw thrown;
-        const error = thrown instanceof QuorateError ? thrown : assertionFailed(this.#options.id, thrown);
-        if (!stopsOnlyGroup(group, error)) return this.#fail(withGroup(group, error));
-        replica?.end(error);
+        groups.fail(group, thrown);
+        if (this.#state !== "running") return;
       }
       if (replica !== undefined) nodeWatch.setOwnClaim(replica.claim);
       this.#schedule.setDue(group, replica?.nextTurnMs(nowMs) ?? Infinity, nowMs);

@@ -2,12 +2,12 @@ import { QuorateError } from "@quorate/base";
 import type { Engine, Output } from "@quorate/paxos";
 import { logCorrupt, noLeader } from "../errors.ts";
 import type { Applier } from "./apply/applier.ts";
+import type { Audits } from "./audit/audits.ts";
 import type { Batcher } from "./requests/batcher.ts";
 import type { Counters } from "./context/counters.ts";
 import type { EngineView } from "./engine/engine-view.ts";
 import type { ApplyQueue } from "./apply/apply-queue.ts";
 import type { Health } from "./apply/health.ts";
-import type { Inbox } from "./engine/inbox.ts";
 import type { LogClock } from "./context/log-clock.ts";
 import type { OutputDispatcher } from "./engine/output-dispatcher.ts";
 import type { PendingRequests } from "./requests/pending-requests.ts";
@@ -27,7 +27,6 @@ export interface RoundParts {
   readonly context: ReplicaContext;
   readonly engine: Engine;
   readonly view: EngineView;
-  readonly inbox: Inbox;
   readonly batcher: Batcher;
   readonly requests: PendingRequests;
   readonly reads: Reads;
@@ -35,12 +34,11 @@ export interface RoundParts {
   readonly applier: Applier;
   readonly queue: ApplyQueue;
   readonly health: Health;
+  readonly audits: Audits;
   readonly logClock: LogClock;
   readonly entrySupplier: EntrySupplier;
   readonly upgrades: Upgrades;
   readonly counters: Counters;
-  /** Stops the replica. */
-  fail(error: QuorateError): void;
 }
 
 /**
@@ -131,7 +129,7 @@ export class EngineRounds {
 
   /** Runs one round. Returns whether another round has something to do. */
   #round(nowMs: number): boolean {
-    const { context, engine, view, inbox, batcher, logClock, reads, dispatcher, entrySupplier } = this.#parts;
+    const { context, engine, view, batcher, logClock, reads, dispatcher, entrySupplier } = this.#parts;
     batcher.entryBytesMax = context.directory.entryBytesLowest;
     batcher.mustWaitForDisk = context.hasWriteBacklog();
     if (this.#mayPropose) batcher.propose(this.#propose, nowMs, this.#clockStepDueMs(), dispatcher.isWriting);
@@ -153,7 +151,7 @@ export class EngineRounds {
     for (const supply of output.supply) entrySupplier.supply(supply);
     for (const answer of output.reads) reads.handleReadIndex(answer);
     const becameLeader = this.#followLeadership(output, openBallotBefore, nowMs);
-    return (applied || becameLeader) && !inbox.isClosed && this.#isDue(nowMs);
+    return (applied || becameLeader) && this.#isDue(nowMs);
   }
 
   /**
@@ -177,23 +175,21 @@ export class EngineRounds {
   }
 
   #applyAll({ chosen }: Output, nowMs: number): boolean {
-    const { context, engine, applier, batcher, queue, fail } = this.#parts;
+    const { context, engine, applier, batcher, queue, audits } = this.#parts;
     queue.add(chosen);
+    const auditMsBefore = audits.spentMs;
     const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
     const untilMs = (queue.isReplaying ? nowMs : beganMs) + APPLY_MS_PER_ROUND;
     this.isApplying = true;
     try {
       if (!queue.run(nowMs, untilMs)) return false;
     } catch (thrown) {
-      // If the log of this group is corrupt, only this replica must stop. The host decides about
-      // all other errors.
       if (!(thrown instanceof QuorateError) || thrown.code !== "LOG_CORRUPT") throw thrown;
-      fail(logCorrupt(`group ${context.group}, slot ${applier.appliedTo + 1}`, 0, thrown.message, thrown));
-      return false;
+      throw logCorrupt(`group ${context.group}, slot ${applier.appliedTo + 1}`, 0, thrown.message, thrown);
     } finally {
       this.isApplying = false;
     }
-    const tookMs = context.clock.nowMs() - beganMs;
+    const tookMs = Math.max(0, context.clock.nowMs() - beganMs - (audits.spentMs - auditMsBefore));
     applier.msSinceCheckpoint += tookMs;
     applier.msSinceStart += tookMs;
     if (batcher.gate.applyTimes.hasApplied) batcher.gate.applyTimes.learn(tookMs);

@@ -11,7 +11,7 @@
  * A long replay at the start takes many turns. These skip step 3, so nothing is answered or saved from its interim states.
  *
  * While `Repair` halts the replica, it refuses requests, but still votes and may recover.
- * After `end`, it takes no further turn.
+ * If it cannot go on, `turn` throws, and the host ends it (`failure-scope.ts`). After `end`, it takes no further turn.
  *
  * Invariants:
  * - The engine gets the time before the messages that arrived up to that time. Leases rely on this.
@@ -42,7 +42,7 @@ import type {
   SyncMark,
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
-import { closed, noLeader, requestRefused } from "../errors.ts";
+import { closed, noLeader, refusalAfter, requestRefused } from "../errors.ts";
 import type { GroupStore } from "../store/group-store.ts";
 import type { FaultMessage } from "../transport/fault-messages.ts";
 import type { DigestReport, LeaderClaim, SnapshotChunk } from "../transport/transport.ts";
@@ -85,7 +85,7 @@ export class GroupReplica implements Replica {
     this.#engine = engine;
     const self = { node: context.node, incarnation: context.incarnation, zone: 0 };
     context.observer?.began(self, context.sender().life, durable, start.composite);
-    this.#parts = createReplicaParts(context, engine, durable, start, (error) => this.end(error));
+    this.#parts = createReplicaParts(context, engine, durable, start);
     this.applied = new AppliedState(context, this.#parts);
   }
 
@@ -160,7 +160,8 @@ export class GroupReplica implements Replica {
   /** Why this replica serves no requests now; null if it does. */
   get #refusal(): QuorateError | null {
     const { repair, view } = this.#parts;
-    if (this.#failure !== null || repair.halt === null) return this.#failure;
+    if (this.#failure !== null) return refusalAfter(this.#failure);
+    if (repair.halt === null) return null;
     return view.otherLeader === 0 ? repair.halt : noLeader(this.group, view.otherLeader, "not-applied", null);
   }
 
@@ -258,7 +259,7 @@ export class GroupReplica implements Replica {
   }
 
   activate(force: boolean, done: Done): void {
-    if (this.#failure !== null) return this.#context.callbacks.refuse(done, this.#failure);
+    if (this.#failure !== null) return this.#context.callbacks.refuse(done, refusalAfter(this.#failure));
     this.#parts.inbox.add(() => this.#parts.upgrades.activate(force, done));
   }
 
@@ -597,7 +598,7 @@ export class GroupReplica implements Replica {
     view.leader = 0;
     batcher.stopLeading();
     logClock.stopLeading(this.#context.clock.nowMs());
-    this.#refuseAll(reason);
+    this.#refuseAll(refusalAfter(reason));
     this.applied.end(reason);
     this.#context.auditBudget.remove(this.group);
     if (error === null) this.#parts.repair.close();

@@ -1,4 +1,3 @@
-import type { QuorateError } from "@quorate/base";
 import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxos";
 import { withSharedShape } from "../shared-shape.ts";
 import { Admission } from "./requests/admission.ts";
@@ -67,17 +66,12 @@ export interface ReplicaParts {
   readonly counters: Counters;
 }
 
-/**
- * Creates the parts of a replica and connects them.
- *
- * @param fail - stops the replica.
- */
+/** Creates the parts of a replica and connects them. */
 export function createReplicaParts(
   context: ReplicaContext,
   engine: Engine,
   durable: DurableState,
   start: ReplicaStart,
-  fail: (error: QuorateError) => void,
 ): ReplicaParts {
   const { group, node, limits, callbacks, log, store, directory, observer } = context;
   const view = new EngineView(node, durable, context.clock.nowMs());
@@ -104,7 +98,7 @@ export function createReplicaParts(
     onDetached: () => checkpoints.request(applier.appliedTo, "damage"),
   });
   const watches = new Watches(group, limits, callbacks, store);
-  const audits = createAudits(context, view, applier, () => repair);
+  const audits = createAudits(context, view, applier, () => parts);
   const batcher = new Batcher(limits, context.clock, audits.plan);
   const reads = createReads(context, view, applier, () => parts);
   const upgrades = createUpgrades(context, view, applier, () => repair);
@@ -119,12 +113,12 @@ export function createReplicaParts(
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
   const requestParts = { inbox, batcher, requests, reads, watches };
-  const shared = { context, engine, view, ...requestParts, dispatcher, applier, health: new Health(), fail };
+  const shared = { context, engine, view, ...requestParts, dispatcher, applier, health: new Health() };
   const digestExchange = new DigestExchange(context, view, applier);
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });
-  const rounds = new EngineRounds(withSharedShape({ ...shared, queue, logClock, entrySupplier, upgrades, counters }));
+  const rounds = new EngineRounds(withSharedShape({ ...stateParts, queue, logClock, entrySupplier, upgrades }));
   const shortcut = new Shortcut(context, engine);
   const memoryPause = new MemoryPause({ context, engine, view, applier, queue, checkpoints, shortcut });
   const serving = { admission, rounds, entrySupplier, fullDisk, memoryPause, shortcut, upgrades };
@@ -167,7 +161,7 @@ function createSend(
 function createStateKeepers(
   parts: Omit<RepairParts, "queue" | "agreement" | "checkpoints" | "replayCheck"> &
     Pick<ApplyQueueParts, "dispatcher"> &
-    Pick<CheckpointParts, "snapshotRequests" | "fail">,
+    Pick<CheckpointParts, "snapshotRequests">,
   durable: DurableState,
 ): Pick<ReplicaParts, "checkpoints" | "queue" | "repair"> {
   const { context, applier, health, dispatcher, membershipHistory, audits, view } = parts;
@@ -200,13 +194,14 @@ function createStateKeepers(
   return { checkpoints, queue, repair };
 }
 
-function createAudits(context: ReplicaContext, view: EngineView, applier: Applier, repair: () => Repair): Audits {
+function createAudits(context: ReplicaContext, view: EngineView, applier: Applier, parts: () => ReplicaParts): Audits {
   const audits: Audits = new Audits({
     context,
     view,
     applier,
+    hasQueued: (test) => parts().queue.some(test),
     onDiverged: ({ kind, machine, audit, peer }) =>
-      repair().diverge({ kind, machine, slotFrom: audits.agreedTo + 1, slotTo: audit.slot }, peer),
+      parts().repair.diverge({ kind, machine, slotFrom: audits.agreedTo + 1, slotTo: audit.slot }, peer),
   });
   return audits;
 }
@@ -255,6 +250,7 @@ function createUpgrades(context: ReplicaContext, view: EngineView, applier: Appl
     members: () => view.membership.members,
     mainMembers,
     hasFailed: (machine) => repair().failedUpgrades.has(machine),
+    onUnprepared: (machine, version, thrown) => repair().upgradeUnprepared(machine, version, thrown),
     machinesOf: (member) => directory.announcementOf(member.node, member.incarnation)?.machines ?? null,
     leader: () => view.otherLeader,
   });

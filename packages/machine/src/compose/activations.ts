@@ -3,6 +3,7 @@ import { ignoreRejection } from "@quorate/base";
 import type { Activation } from "../contract/batch.ts";
 import { rulesOf } from "../contract/log-rules.ts";
 import { CallFailure, skippedCall } from "../contract/machine-calls.ts";
+import { runRestore } from "../contract/restore-faults.ts";
 import { SESSION_MACHINE } from "../session/command.ts";
 import { notifyOfEndedSessions } from "../step/clock-step.ts";
 import type { Step } from "../step/step.ts";
@@ -16,11 +17,13 @@ export function activate(step: Step, { machine, version, image }: Activation): v
   if (machine === TIMELINE_ACTIVATION) return beginTimeline(step, { machine, version, image });
   const versionInForce = step.machines.versions.get(machine);
   if (versionInForce === undefined) {
-    const restore = step.machines.restore(machine, version);
-    // Copy the image, which is a part of the batch. A machine that keeps these bytes would
-    // otherwise retain the whole batch in memory.
-    restore?.push(image.slice());
-    return restore?.end();
+    return runRestore(machine, () => {
+      const restore = step.machines.restore(machine, version);
+      // Copy the image, which is a part of the batch. A machine that keeps these bytes would
+      // otherwise retain the whole batch in memory.
+      restore?.push(image.slice());
+      restore?.end();
+    });
   }
   const hasInput = image.length > 0 && step.machines.rules.upgradesGetInput;
   for (let next = versionInForce + 1; next <= version; next++) {

@@ -101,11 +101,6 @@ function traceTrial<T>({ tracer, definition }: ActiveMachine, run: () => T): T {
   return traceWork(tracer, definition.name, "commands", run);
 }
 
-function freezeParts({ tracer = null, definition: { name }, machine }: ActiveMachine): FrozenMachine["parts"] {
-  const parts = traceWork(tracer, name, "snapshot", () => machine.parts?.()) ?? null;
-  return parts === null ? null : traceItems(tracer, name, parts);
-}
-
 class ComposedMachine implements Composite {
   revision: number;
   logTimeMs: number;
@@ -228,8 +223,17 @@ class ComposedMachine implements Composite {
   }
 
   describeFormats(): string {
-    const oldest = this.#activeMachines.all.map(({ machine, version }) => machine.oldestVersion?.() ?? version);
+    const oldest = this.#activeMachines.all.map((active) => this.#findOldestVersion(active));
     return JSON.stringify([[...this.versions], oldest]);
+  }
+
+  #findOldestVersion({ definition, machine, version }: ActiveMachine): number {
+    try {
+      return machine.oldestVersion?.() ?? version;
+    } catch (error) {
+      this.#noteImageFault(definition.name, error);
+      return version;
+    }
   }
 
   needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean {
@@ -328,7 +332,7 @@ class ComposedMachine implements Composite {
       .map((active) => ({
         name: active.definition.name,
         image: createFaultReportingImage(active, this.#noteImageFault),
-        parts: this.#rows.isWhole ? freezeParts(active) : null,
+        parts: this.#rows.isWhole ? this.#freezeParts(active) : null,
         sums: this.#rows.freezeSums(active),
       }));
     if (!all) return machines;
@@ -336,6 +340,17 @@ class ComposedMachine implements Composite {
     const sessions = { table: this.#table, versions, all: [], timeline, locksFromMs };
     const image = compositeImage(this, sessions, this.#noteImageFault);
     return [...machines, { name: SESSION_MACHINE, image, parts: null }];
+  }
+
+  /** Without parts, an audit still finds a difference, but names no key. */
+  #freezeParts({ tracer = null, definition: { name }, machine }: ActiveMachine): FrozenMachine["parts"] {
+    try {
+      const parts = traceWork(tracer, name, "snapshot", () => machine.parts?.()) ?? null;
+      return parts === null ? null : traceItems(tracer, name, parts);
+    } catch (error) {
+      this.#noteImageFault(name, error);
+      return null;
+    }
   }
 
   findTargets(batch: Uint8Array): ReturnType<Required<Composite>["findTargets"]> {

@@ -12,13 +12,11 @@ import {
   type Codec,
   codes,
   decodeTuple,
-  describeThrown,
   Knob,
-  outOfResources,
   QuorateError,
   tupleCodec,
 } from "@quorate/base";
-import { isReplicaFailure } from "../contract/replica-failure.ts";
+import { runRestore } from "../contract/restore-faults.ts";
 import type { ActiveMachines } from "../step/active-machines.ts";
 import type { OldLog } from "./old-logs/log.ts";
 import { corruptImage, recordImage, recordRestore } from "../contract/record-image.ts";
@@ -214,13 +212,21 @@ export function createFaultReportingImage(
   return {
     next(bytesMax) {
       try {
-        return traceWork(tracer, definition.name, "snapshot", () => image.next(bytesMax));
+        const chunk = traceWork(tracer, definition.name, "snapshot", () => image.next(bytesMax));
+        if (chunk === null || ArrayBuffer.isView(chunk)) return chunk;
+        throw new TypeError("next() of its image must return a Uint8Array, or null at the end");
       } catch (error) {
         onFault(definition.name, error);
         throw unencodableState(definition.name, error);
       }
     },
-    release: () => image.release(),
+    release() {
+      try {
+        image.release();
+      } catch (error) {
+        onFault(definition.name, error);
+      }
+    },
   };
 }
 
@@ -253,7 +259,7 @@ function* encodeRecords(
  *
  * @returns a restore that throws QuorateError `UNKNOWN_MACHINE`, `LOG_NEWER` or `LOG_OLDER` if this
  * program does not support a version in force, `BAD_OPTION` if the session limits in the image
- * differ from those of this program, and `LOG_CORRUPT` if the image is incomplete or damaged.
+ * differ from those of this program, `LOG_CORRUPT` if the image is incomplete or damaged, and what `runRestore` throws.
  */
 export function compositeRestore<M>(
   machines: ActiveMachines,
@@ -324,9 +330,9 @@ class ImageReader {
     for (const [name, version] of machines) {
       if (this.#sections.some((section) => section.name === name))
         throw corruptImage(`it holds machine "${name}" twice`);
-      const restore = isOldLog
-        ? this.#oldLog.restore(name, version, isOldFormat)
-        : this.#machines.restore(name, version);
+      const restore = runRestore(name, () =>
+        isOldLog ? this.#oldLog.restore(name, version, isOldFormat) : this.#machines.restore(name, version),
+      );
       if (restore !== null) this.#sections.push({ name, restore });
     }
     this.#position = { revision, logTimeMs, digest: isOldLog ? 0 : digest };
@@ -355,22 +361,9 @@ class ImageReader {
   #readMachine(bytes: Uint8Array): void {
     const section = this.#sections[0];
     if (section === undefined) return this.rows.read(bytes);
-    try {
-      if (bytes.length > 0) {
-        section.restore.push(bytes);
-        return;
-      }
-      section.restore.end();
-    } catch (cause) {
-      if (isReplicaFailure(cause)) throw outOfResources(section.name, cause);
-      if (cause instanceof QuorateError) throw cause;
-      // The file of a machine may import another copy of this package. Its refusal is no damage.
-      if (cause instanceof Error && cause.name === "QuorateError") {
-        const { code, outcome, message, detail } = cause as QuorateError;
-        throw new QuorateError(code, outcome, message, detail, null, cause);
-      }
-      throw corruptImage(`machine "${section.name}" refuses its part (${describeThrown(cause)})`, cause);
-    }
+    const { name, restore } = section;
+    if (bytes.length > 0) return runRestore(name, () => restore.push(bytes));
+    runRestore(name, () => restore.end());
     this.#sections.shift();
   }
 }

@@ -61,7 +61,8 @@ export interface Composite {
    *
    * @throws QuorateError if this replica must stop, because it cannot apply any later batch. The
    * code is `LOG_CORRUPT` for bytes that `encodeBatch` cannot have made. It is `LOG_NEWER`,
-   * `LOG_OLDER` or `UNKNOWN_MACHINE` for a version that this program does not support.
+   * `LOG_OLDER` or `UNKNOWN_MACHINE` for a version that this program does not support. It is `MACHINE_FAULT` if a
+   * new machine cannot restore its initial state.
    * @throws CallFailure `UPGRADE_FAILED` if a machine threw during its upgrade, and
    * `OUT_OF_RESOURCES` if the process ran out of memory or stack.
    */

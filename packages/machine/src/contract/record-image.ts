@@ -192,12 +192,5 @@ export function readWholeImage(image: Image): Uint8Array {
 
 /** Returns the error for an incomplete or damaged image. */
 export function corruptImage(what: string, cause?: unknown): QuorateError {
-  return new QuorateError(
-    "LOG_CORRUPT",
-    "not-applied",
-    `Restoring an image: ${what}. It is cut or damaged: fetch it again, from another peer if need be.`,
-    {},
-    null,
-    cause,
-  );
+  return new QuorateError("LOG_CORRUPT", "not-applied", `Restoring an image: ${what}`, {}, null, cause);
 }

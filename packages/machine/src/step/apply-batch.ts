@@ -31,7 +31,14 @@ export function applyBatch(step: Step, commands: readonly BatchCommand[], reply:
   const failure = step.calls.takePostponed();
   if (failure !== null) throw resumable(step, failure, () => applyCommands(step, commands, reply));
   applyCommands(step, commands, reply);
-  for (const { machine } of step.machines.all) machine.forgetUndo?.();
+  for (const { definition, machine } of step.machines.all) {
+    try {
+      machine.forgetUndo?.();
+    } catch (error) {
+      // The batch is complete, and no later one undoes its commands.
+      step.noteFault(definition.name, "undo", error);
+    }
+  }
 }
 
 function applyCommands(step: Step, commands: readonly BatchCommand[], reply: OnReply): void {

@@ -11,6 +11,7 @@ interface NodeStatus {
   readonly node?: number | undefined;
   readonly role?: string | undefined;
   readonly vote?: string | undefined;
+  readonly error?: string | undefined;
   readonly diskFull?: number | undefined;
   readonly diskUsedPercent?: number | undefined;
   readonly diskStalled?: number | undefined;
@@ -31,7 +32,9 @@ export interface MainGroupForecast {
 
 /** @param statuses - those of the nodes that answer. */
 export function forecastMainGroup(voters: readonly number[], statuses: readonly NodeStatus[]): MainGroupForecast {
-  const serving = statuses.filter(({ role, vote }) => role !== undefined && role !== "removed" && vote !== "lost");
+  const serving = statuses.filter(
+    ({ role, vote, error = "" }) => role !== undefined && role !== "removed" && vote !== "lost" && error === "",
+  );
   const nodes = serving.map(readNode);
   const members = { ...NO_MEMBERSHIP.members, voters: voters.map((node) => ({ node, incarnation: 1, zone: 0 })) };
   const groupsWith = (running: readonly number[]): Situation["groups"] => [

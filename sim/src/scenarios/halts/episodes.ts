@@ -32,6 +32,8 @@ export interface Stage {
 type Episode = (stage: Stage) => Promise<Book>;
 
 const ALL = [1, 2, 3];
+/** Longer than `replayMsMax`. */
+const SLOW_IMAGE_MS = 3_500;
 
 const overflow: Episode = async ({ random, flaws, books }) => {
   const book = random.pick(books.all);
@@ -191,6 +193,47 @@ const failImage: Episode = async ({ run, cluster, random, flaws, books }) => {
   return book;
 };
 
+/** A node that needs a peer's snapshot and cannot load it must fail, blame its machine, and recover with mended code. */
+const failInstall: Episode = async ({ run, cluster, random, flaws, books }) => {
+  const book = books.reducers[0]!;
+  const [word, node] = [books.newWord(book), random.pick(cluster.nodes)];
+  flaws.wrongResults.set(word, node.id);
+  flaws.failingRestore = node.id;
+  flaws.restoreOverflows = random.below(2) === 0;
+  if ((await books.write(book, { word })) === null || flaws.completed.has(word)) {
+    await eventually(run.world, "V14", () =>
+      node.failures.length > 0 ? undefined : `node ${node.id} cannot load a snapshot, and does not fail`,
+    );
+    const { state, error, damagedPlaces } = node.assembled.status();
+    const expected = flaws.restoreOverflows ? "OUT_OF_RESOURCES" : "MACHINE_FAULT";
+    if (state !== "failed" || error !== expected || damagedPlaces > 0)
+      run.fail("V14", `the machine of node ${node.id} has thrown, but its status says ${state} and ${error}`);
+  }
+  flaws.failingRestore = 0;
+  flaws.wrongResults.delete(word);
+  node.failures.length = 0;
+  await node.restart();
+  return book;
+};
+
+/** The commands take no time, so the time of audits must not make a checkpoint due, which would order the next audit. */
+const slowDownImages: Episode = async ({ run, cluster, flaws, books }) => {
+  const book = books.all.find(({ name }) => name === JOURNAL)!;
+  const leader = await cluster.leader();
+  const countCheckpoints = (): number => leader.replica()!.status().counters["checkpoints-for-replay-time"] ?? 0;
+  const before = countCheckpoints();
+  flaws.onImage = (node) => node === leader.id && leader.clocks.spend(SLOW_IMAGE_MS);
+  for (let count = 0; count < 2; count++) {
+    await books.write(book, { word: books.newWord(book) });
+    await run.world.sleep(2 * SLOW_IMAGE_MS);
+  }
+  flaws.onImage = () => undefined;
+  if (countCheckpoints() > before) run.fail("V14", `node ${leader.id} takes checkpoints because its audits are slow`);
+  // Later episodes need prompt audits, which a node with slow ones orders only rarely.
+  await leader.restart();
+  return book;
+};
+
 /** A session that never releases results must end, and no other one. */
 const hoardResults: Episode = async ({ run, cluster, random, books }) => {
   const book = books.reducers[0]!;
@@ -219,5 +262,7 @@ export const EPISODES: Readonly<Record<string, Episode>> = {
   "disks rescued": rescueDisks,
   "memory filled": fillMemory,
   "image failed": failImage,
+  "install failed": failInstall,
+  "images slow": slowDownImages,
   "results hoarded": hoardResults,
 };

@@ -17,6 +17,8 @@ export class Flaws {
   readonly impure: Set<string> = new Set();
   fullNodes: readonly number[] = [];
   failingImage = 0;
+  /** Runs whenever a node makes an image of the journal. */
+  onImage: (node: number) => void = () => undefined;
   failingRestore = 0;
   /** Whether a failing restore exhausts the stack. */
   restoreOverflows = false;
@@ -83,7 +85,10 @@ export function machinesOf(flaws: Flaws, node: number): readonly MachineDefiniti
   };
   const own = journal({
     onApply: (word) => complete(flaws, node, "apply", word),
-    onImage: () => failOn(flaws.failingImage),
+    onImage: () => {
+      flaws.onImage(node);
+      failOn(flaws.failingImage);
+    },
     onRestore: () => failOn(flaws.failingRestore, flaws.restoreOverflows),
   });
   return [own, notes("notes", flaws, node), keyed(notes("rooms", flaws, node))] as MachineDefinition<Shape>[];

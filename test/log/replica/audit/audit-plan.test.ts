@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeTuple } from "@quorate/base";
-import { AuditPlan, decodeNote, Scope } from "../../../../packages/log/src/replica/audit/audit-plan.ts";
+import { encodeBatch, noteActivation } from "@quorate/machine";
+import { AuditPlan, readNote, Scope } from "../../../../packages/log/src/replica/audit/audit-plan.ts";
+
+const batchWith = (note: Uint8Array): Uint8Array => encodeBatch(0, [], [noteActivation(note)]);
 import { assertCases } from "../fakes.ts";
 
 const SEAL = [[1, 2]] as const;
@@ -19,7 +22,7 @@ function start({ burst = 1, auditedChanges = 0 } = {}) {
   };
   const noteAt = (nowMs: number) => {
     const bytes = plan.peek(nowMs);
-    return bytes === null ? null : decodeNote(bytes);
+    return bytes === null ? null : readNote(batchWith(bytes));
   };
   const assertIdle = (): void => assert.deepEqual([plan.dueMs, noteAt(1e6)], [Infinity, null]);
   return { plan, world, composite, change, noteAt, assertIdle };
@@ -113,5 +116,5 @@ test("the seal of a full audit waits for a command, unless a machine is audited 
 });
 
 test("a note of a later release is ignored", () => {
-  assert.equal(decodeNote(encodeTuple([3, 0, []])), null);
+  assert.equal(readNote(batchWith(encodeTuple([3, 0, []]))), null);
 });

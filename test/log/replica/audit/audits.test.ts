@@ -26,7 +26,7 @@ function start(chunks: number) {
   };
   const auditBudget = { set: () => undefined, periodMs: () => 1_000, burst: () => 1 };
   const audits = new Audits({
-    context: { node: 1, group: 1, auditBudget, send: () => undefined, sender: () => null },
+    context: { node: 1, group: 1, clock: { nowMs: () => 0 }, auditBudget, send: () => undefined, sender: () => null },
     view: { otherMembers: [2, 3], membership: { members: { voters: [1, 2, 3].map((node) => ({ node })) } } },
     applier: { appliedTo: 0, composite: { digest: 0, freezeMachines } },
     onDiverged: () => assert.fail("nothing differs"),
@@ -79,7 +79,16 @@ function startAmongPeers({ voters = [1, 2, 3], chunks = 0, isTrusted = false, le
     calls.of(`${wantsAnswer ? "asks" : "answers"} ${to.join()}${isInDoubt ? " in doubt" : ""} about`)(slot);
   const auditBudget = { set: () => undefined, periodMs: () => 1_000, burst: () => 1 };
   const audits = new Audits({
-    context: { node: 1, group: 1, isTrusted, auditBudget, directory: {}, send, sender: () => null },
+    context: {
+      node: 1,
+      group: 1,
+      clock: { nowMs: () => 0 },
+      isTrusted,
+      auditBudget,
+      directory: {},
+      send,
+      sender: () => null,
+    },
     view: {
       leader,
       otherLeader: 2,

@@ -156,7 +156,7 @@ test("a snapshot does not replace a state that has reached its slot before or du
   assert.deepEqual([replica.status().counters["snapshots-installed"], replica.isInstalling], [undefined, false]);
 });
 
-test("a damaged snapshot is counted and given up, and one that the machines refuse stops the replica", () => {
+test("a damaged snapshot is counted and given up, and one that the machines refuse is reported to the host", () => {
   const damaged = start();
   damaged.replica.installSnapshot(damaged.receive(9));
   damaged.folder.fail("read");
@@ -167,8 +167,7 @@ test("a damaged snapshot is counted and given up, and one that the machines refu
   const { replica, folder, settle } = start();
   folder.write(9);
   replica.installSnapshot(folder.snapshots.latest(1)!);
-  settle();
-  assert.match(replica.failure!.message, /the state machines cannot read it/);
+  assert.throws(settle, { code: "MACHINE_FAULT", message: /the state machines cannot read it/ });
 });
 
 test("a saved state is not kept in memory, so that deleting data frees it", async () => {

@@ -493,6 +493,18 @@ test("a starved replica installs a stored snapshot that is ahead of it, from whi
   assert.deepEqual([5, 6].map(installsOf), [[], ["install 6"]]);
 });
 
+test("a starved replica whose machine cannot load intact files blames the machine, not the disk", () => {
+  const { repair, world, turn } = start({ obstacle: null });
+  const error = errorOf("MACHINE_FAULT");
+  repair.rowsLost(errorOf("OVERLOADED"));
+  turn(0);
+  turn(SHORT_MS);
+  world.reads.pop()({ kind: "refused", error });
+  turn(LONG_MS);
+  assert.equal(repair.halt!.code, "NO_LEADER");
+  assert.ok(repair.halt!.message.endsWith(error.message));
+});
+
 test("a halted replica is due when its next request for a snapshot is", () => {
   const { repair, turn, hear } = start();
   for (const nowMs of [0, 100, 300]) turn(nowMs);

@@ -219,12 +219,14 @@ async function serve(options: ServeOptions): Promise<void> {
     showsRoomLog: isStoppedByParent,
     isReadable: process.stderr.isTTY,
   });
-  const logEvent = (event: NodeEvent): void => {
-    // The parent prints why its replicas failed, so the replica does not print it, too.
-    if (event.kind !== "failed" || !isStoppedByParent) log(event);
-  };
   let stopping = false;
   let node: EmbeddedNode | null = null;
+  // A parent prints why a start has failed, but neither a later failure nor the stack of a machine.
+  const isLeftToParent = (error: QuorateError): boolean =>
+    isStoppedByParent && error.code !== "MACHINE_FAULT" && (node === null || isRejoinStep(error));
+  const logEvent = (event: NodeEvent): void => {
+    if (event.kind !== "failed" || !isLeftToParent(event.error)) log(event);
+  };
 
   const stop = async (exitCode: number): Promise<void> => {
     if (stopping) return;

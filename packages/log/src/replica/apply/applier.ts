@@ -37,7 +37,7 @@ export class Applier {
   entriesSinceCheckpoint = 0;
   /** Size of the entries applied since the last checkpoint started, in bytes. */
   bytesSinceCheckpoint = 0;
-  /** How long it took to apply these entries. `EngineRounds` measures it. */
+  /** How long it took to apply these entries, without audits. `EngineRounds` measures it. */
   msSinceCheckpoint = 0;
   /** How long it took to apply all entries since the replica started. */
   msSinceStart = 0;

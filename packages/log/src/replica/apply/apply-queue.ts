@@ -127,6 +127,13 @@ export class ApplyQueue {
     }
   }
 
+  /** Whether a waiting entry passes `test`. */
+  some(test: (entry: Entry) => boolean): boolean {
+    for (let index = this.#firstIndex; index < this.#entries.length; index++)
+      if (test(this.#entries[index]!)) return true;
+    return false;
+  }
+
   /** Notes that a peer has run every call of the slots above `from`, up to `to`. */
   confirm(from: number, to: number): void {
     const slot = this.#parts.applier.appliedTo + 1;

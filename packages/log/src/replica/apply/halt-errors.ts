@@ -1,4 +1,4 @@
-import { type Code, nameNodes, QuorateError } from "@quorate/base";
+import { type Code, describeThrown, nameNodes, QuorateError } from "@quorate/base";
 import { type CallFailure, nameStep } from "@quorate/machine";
 import type { Step } from "../../transport/fault-messages.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
@@ -17,6 +17,14 @@ export function callFailed({ group }: Where, failure: CallFailure): QuorateError
     failure.request,
     failure.cause,
   );
+}
+
+/** Creates the report of a machine that has thrown on the leader, before its new version was proposed. */
+export function upgradeUnprepared({ group }: Where, machine: string, version: number, thrown: unknown): QuorateError {
+  const words =
+    `group ${group}: machine "${machine}" threw while it prepared version ${version}: ${describeThrown(thrown)}. ` +
+    `This node does not activate that version. Correct the machine, and start the nodes with it`;
+  return new QuorateError("UPGRADE_FAILED", "not-applied", words, { group, machine, version }, null, thrown);
 }
 
 /** Creates the error for the callers of a replica whose peers have got past the call at which it failed. */

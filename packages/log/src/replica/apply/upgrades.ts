@@ -21,6 +21,8 @@ export interface UpgradeContext {
   members(): Members;
   /** Whether an upgrade of `machine` has failed in this process, so that it is not proposed again. */
   hasFailed?(machine: string): boolean;
+  /** Called if a machine throws while it makes its initial state, or the input of its upgrade. */
+  onUnprepared(machine: string, version: number, thrown: unknown): void;
   /** See `ReplicaContext.mainMembers`. */
   mainMembers(): Members | null;
   /**
@@ -143,7 +145,15 @@ export class Upgrades {
     this.#proposedMs = nowMs;
     this.dueMs = this.#nextCheckMs;
     const logVersion = versions.find(([machine]) => machine === SESSION_MACHINE)?.[1];
-    return versions.map(([machine, version]) => composite.activation(machine, version, logVersion));
+    return versions.flatMap(([machine, version]) => {
+      try {
+        return composite.activation(machine, version, logVersion);
+      } catch (thrown) {
+        // If the leader stopped, each of its successors would stop too.
+        this.#context.onUnprepared(machine, version, thrown);
+        return [];
+      }
+    });
   }
 
   /** The upgrade that is pending; null if there is none, or if this node does not lead. */

@@ -1,4 +1,5 @@
 import { checkInt, checkList, checkTuple, tupleCodec } from "@quorate/base";
+import { findNote } from "@quorate/machine";
 import type { StateDigest } from "../../transport/fault-messages.ts";
 import type { Applier } from "../apply/applier.ts";
 import type { BatchNotes } from "../requests/batcher.ts";
@@ -28,8 +29,10 @@ const noteCodec = tupleCodec(
   ),
 );
 
-/** Returns null for a note of a later release. Notes change no state, so they can be ignored. */
-export function decodeNote(bytes: Uint8Array): AuditNote | null {
+/** Returns null if the batch has no note, or one of a later release. Notes change no state, so they can be ignored. */
+export function readNote(batch: Uint8Array): AuditNote | null {
+  const bytes = findNote(batch);
+  if (bytes === null) return null;
   try {
     return noteCodec.decode(bytes);
   } catch {

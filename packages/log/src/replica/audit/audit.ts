@@ -19,6 +19,8 @@ export class Audit {
   seal: readonly StateDigest[] | null = null;
   /** The number of bytes that were read so far. */
   bytes = 0;
+  /** How long it has taken so far to freeze and read the state. */
+  ms = 0;
   readonly #names = new Map<number, string>();
   readonly #unread: FrozenMachine[];
   #checksum = 0;

@@ -1,4 +1,3 @@
-import { findNote } from "@quorate/machine";
 import type { Entry, Member, Sender } from "@quorate/paxos";
 import type { AuditReport, StateDigest } from "../../transport/fault-messages.ts";
 import { REST_FACTOR } from "../../store/write-pace.ts";
@@ -6,7 +5,7 @@ import type { Applier } from "../apply/applier.ts";
 import type { EngineView } from "../engine/engine-view.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 import { Audit, findDiffering } from "./audit.ts";
-import { AuditPlan, decodeNote, Scope } from "./audit-plan.ts";
+import { AuditPlan, readNote, Scope } from "./audit-plan.ts";
 import type { Difference } from "../apply/halt-errors.ts";
 
 const BYTES_PER_TURN = 256 << 10;
@@ -19,6 +18,8 @@ const SLICE_MS = 2;
 const VOTER_WAIT_MS = 1_000;
 /** Each audit counts as this many bytes more, so that a replay of many small ones does not stall. */
 const AUDIT_BYTES = 2 << 10;
+/** A replica that is behind does not repeat each audit of its log if one takes this long. */
+const SLOW_AUDIT_MS = 10;
 const AUDITS_KEPT = 8;
 /** If more audits than this are unfinished, the second oldest is dropped. */
 const UNFINISHED_MAX = 3;
@@ -42,6 +43,8 @@ export interface AuditParts {
   readonly context: ReplicaContext;
   readonly view: EngineView;
   readonly applier: Applier;
+  /** Whether a chosen entry that this replica has not applied passes `test`. */
+  hasQueued(test: (entry: Entry) => boolean): boolean;
   onDiverged(finding: Finding): void;
 }
 
@@ -51,11 +54,16 @@ export interface AuditParts {
  * All replicas freeze their state at the same slot. While the group has calls, a large state gives way to them: the
  * voters read one after the other, the leader first, and each rests between short slices. Any sign of a difference ends
  * that, because a replica in doubt halts unless it finds a majority in time.
+ *
+ * The time of an audit is not time to replay. Otherwise a slow one would make a checkpoint due, which orders the next
+ * audit. Instead, slow audits are rarer (`AuditBudget`), and a replay leaves out those that a later seal covers.
  */
 export class Audits {
   readonly plan: AuditPlan;
   /** The last slot at which the state is known to be that of the majority. */
   agreedTo: number;
+  /** How long all audits have taken since the replica started. */
+  spentMs = 0;
   readonly #parts: AuditParts;
   /** In ascending order of slots. */
   #audits: Audit[] = [];
@@ -73,6 +81,10 @@ export class Audits {
   #repeatMs = Infinity;
   #repeats = 0;
   #releaseMs = Infinity;
+  /** The time of the last audit that was not full. */
+  #lastMs = 0;
+  /** The shorter time of the last two, so that one pause of the process does not count. */
+  #usualMs = 0;
 
   constructor(parts: AuditParts) {
     const { context, applier } = parts;
@@ -103,8 +115,7 @@ export class Audits {
 
   /** Must be called after each batch that took effect. */
   batchApplied(entry: Entry): void {
-    const bytes = findNote(entry.bytes);
-    const note = bytes === null ? null : decodeNote(bytes);
+    const note = readNote(entry.bytes);
     this.plan.batchApplied(note, this.#nowMs);
     if (note === null) {
       this.#callsEndMs = this.#nowMs + CALLS_MS;
@@ -116,7 +127,14 @@ export class Audits {
       sealed.seal = seal;
       this.#judge(sealed);
     }
-    if (scope !== Scope.none && this.#wrong === null) this.#begin(entry.slot, scope === Scope.all);
+    if (scope === Scope.none || this.#wrong !== null) return;
+    if (scope === Scope.all || !this.#mayLeaveOut(entry.slot)) this.#begin(entry.slot, scope === Scope.all);
+  }
+
+  /** A later audit is compared with its seal before this replica has caught up, and covers the same machines. */
+  #mayLeaveOut(slot: number): boolean {
+    const sealsLater = ({ kind, bytes }: Entry): boolean => kind === "batch" && (readNote(bytes)?.[1] ?? 0) > slot;
+    return this.#usualMs >= SLOW_AUDIT_MS && this.#parts.hasQueued(sealsLater);
   }
 
   receive(from: Sender, report: AuditReport): void {
@@ -166,7 +184,10 @@ export class Audits {
   }
 
   #begin(slot: number, isFull: boolean): void {
-    const audit = new Audit(slot, this.#parts.applier.composite, isFull, this.#nowMs);
+    const { context, applier } = this.#parts;
+    const beganMs = context.clock.nowMs();
+    const audit = new Audit(slot, applier.composite, isFull, this.#nowMs);
+    this.#charge(audit, beganMs);
     this.#audits.push(audit);
     this.#unfinished.push(audit);
     if (this.#unfinished.length > UNFINISHED_MAX) this.#drop(this.#unfinished[1]!);
@@ -174,6 +195,12 @@ export class Audits {
     this.#releaseMs = Math.min(this.#releaseMs, this.#nowMs + FROZEN_MS);
     // Read at once: a replay must find a wrong state before it answers from it.
     this.#read();
+  }
+
+  #charge(audit: Audit, beganMs: number): void {
+    const ms = this.#parts.context.clock.nowMs() - beganMs;
+    audit.ms += ms;
+    this.spentMs += ms;
   }
 
   #drop(audit: Audit): void {
@@ -217,17 +244,25 @@ export class Audits {
 
   /** @param bytesMax - for each audit. All together read at most `BYTES_PER_TURN` in a turn. */
   #readUpTo(bytesMax: number): void {
-    const { auditBudget, group } = this.#parts.context;
     while (this.#unfinished.length > 0 && this.#bytesLeft > 0) {
       const audit = this.#unfinished[0]!;
+      const beganMs = this.#parts.context.clock.nowMs();
       this.#bytesLeft -= audit.read(Math.min(bytesMax, this.#bytesLeft));
+      this.#charge(audit, beganMs);
       if (!audit.isComplete) return;
       this.#bytesLeft -= AUDIT_BYTES;
       this.#unfinished.shift();
       this.#unsent.push(audit);
-      if (!audit.isFull) auditBudget.set(group, audit.bytes);
+      if (!audit.isFull) this.#noteCost(audit);
       this.#judge(audit);
     }
+  }
+
+  #noteCost({ bytes, ms }: Audit): void {
+    const { auditBudget, group } = this.#parts.context;
+    this.#usualMs = Math.min(this.#lastMs, ms);
+    this.#lastMs = ms;
+    auditBudget.set(group, bytes, this.#usualMs);
   }
 
   #judge(audit: Audit): void {

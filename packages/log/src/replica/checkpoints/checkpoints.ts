@@ -101,8 +101,6 @@ export interface CheckpointParts {
   onSaved(slot: number): void;
   /** Called when a snapshot has replaced the state. */
   onInstalled(): void;
-  /** Stops the replica. */
-  fail(error: QuorateError): void;
 }
 
 export class Checkpoints {
@@ -460,7 +458,8 @@ export class Checkpoints {
         }
         // The peer will offer its snapshot again.
         else if (outcome.kind !== "refused") counters.add("snapshot-unreadable");
-        else if (isAhead) this.#parts.fail(outcome.error);
+        // This runs in a turn, so the host decides what stops.
+        else if (isAhead) throw outcome.error;
         this.#installNext();
       });
     });

@@ -1,5 +1,7 @@
 /** A node reads about this many bytes of state per millisecond for audits: some 1 % of a core. */
 const BYTES_PER_MS = 256;
+/** A state that is slow to read counts as this many bytes for each millisecond, so it gets the same share of a core. */
+const BYTES_PER_READING_MS = 100 * BYTES_PER_MS;
 /** The messages and entries of an audit cost about as much as reading this many bytes. */
 const AUDIT_BYTES = 8 << 10;
 const PERIOD_MS_MIN = 1_000;
@@ -12,11 +14,15 @@ export class AuditBudget {
   readonly #costs = new Map<number, number>();
   #total = 0;
 
-  /** @param bytes - the size of the states that the group audits often. */
-  set(group: number, bytes: number): void {
+  /**
+   * @param bytes - the size of the states that the group audits often.
+   * @param ms - how long it takes to read them.
+   */
+  set(group: number, bytes: number, ms: number = 0): void {
+    const cost = AUDIT_BYTES + Math.max(bytes, Math.round(ms * BYTES_PER_READING_MS));
     this.remove(group);
-    this.#costs.set(group, AUDIT_BYTES + bytes);
-    this.#total += AUDIT_BYTES + bytes;
+    this.#costs.set(group, cost);
+    this.#total += cost;
   }
 
   remove(group: number): void {

@@ -41,9 +41,10 @@ function restoreFirst(
   group: number,
   { composite, firstImage }: Rebuild,
 ): (StoredState & Pin) | { readonly error: QuorateError } {
+  if (firstImage === null) return { error: logCorrupt(`snapshot of group ${group}`, 0, "no intact file is left") };
   try {
     const restore = composite.restore();
-    if (firstImage !== null) restore.push(firstImage);
+    restore.push(firstImage);
     return { composite: restore.end(), release: ignore };
   } catch (thrown) {
     return { error: unreadableImage(group, 0, thrown) };

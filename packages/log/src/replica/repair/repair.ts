@@ -42,6 +42,7 @@ import {
   rowsLost,
   stuckAtCall,
   takesSnapshot,
+  upgradeUnprepared,
   waitsForResources,
 } from "../apply/halt-errors.ts";
 import { Lending } from "./lending.ts";
@@ -191,6 +192,12 @@ export class Repair {
     if (failure.call.during === "upgrade") this.failedUpgrades.add(failure.call.machine);
     counters.add("steps-failed");
     context.report(callFailed(context, failure));
+  }
+
+  upgradeUnprepared(machine: string, version: number, thrown: unknown): void {
+    const { context } = this.#parts;
+    this.failedUpgrades.add(machine);
+    context.report(upgradeUnprepared(context, machine, version, thrown));
   }
 
   skipped(slot: number): void {
@@ -398,11 +405,13 @@ export class Repair {
     if (!hasSource && !mayFindSource) this.#rebuild(nowMs);
   }
 
-  /** A snapshot from a peer would need more descriptors and memory than the own files. */
+  /** A snapshot from a peer would need more descriptors and memory than the own files, so it is the last resort. */
   #handleShortage(wait: Wait, shortage: QuorateError, nowMs: number): void {
     const { context, agreement, applier, queue } = this.#parts;
     for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
-    this.halt = waitsForResources(context, shortage);
+    this.halt = waitsForResources(context, this.#rebuildError ?? shortage);
+    if (this.#rebuildError !== null && this.#rebuildError.code !== "OVERLOADED")
+      this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo > wait.appliedTo);
     // The rebuild may succeed, and the step fail again.
     if (nowMs - wait.sinceMs >= ASK_MS_MIN) this.#rebuild(nowMs);
   }
@@ -525,6 +534,8 @@ export class Repair {
     const { context, applier, health, audits, watches, checkpoints, counters } = this.#parts;
     const nowMs = context.clock.nowMs();
     const restMs = Math.min(REST_FACTOR * (nowMs - beganMs), health.state.kind === "damaged" ? REST_MS_MAX : 0);
+    // A halt only quotes the message, and the operator needs the stack.
+    if (error?.code === "MACHINE_FAULT" && this.#rebuildError?.code !== error.code) context.report(error);
     this.#rebuildError = error;
     this.#rebuildRetryMs = error === null ? ASK_MS_MIN : nextBackoffMs(this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
     this.#rebuildAtMs = error === null ? 0 : nowMs + Math.max(this.#rebuildRetryMs, restMs);
@@ -549,6 +560,7 @@ export class Repair {
     // The shortage may have kept a peer's snapshot from being installed. No rebuild can end before that snapshot.
     const stored = context.store.head;
     if (stored !== null && stored.slot > applier.appliedTo && !checkpoints.isInstalling) checkpoints.install(stored);
-    this.rowsLost(error);
+    // If the machines cannot load intact files, the disk is not at fault.
+    if (error.code === "LOG_CORRUPT" || error.code === "LOG_FAILED") this.rowsLost(error);
   }
 }
