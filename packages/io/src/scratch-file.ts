@@ -3,6 +3,7 @@ import { createReadStream, mkdtempSync, rmSync } from "node:fs";
 import { stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PRIVATE_FILE_MODE } from "@quorate/base";
 
 import { inputName, unreadable } from "./text-input.ts";
 
@@ -50,7 +51,7 @@ export async function withInputFile<T>(
   if (stats?.isFile() === true) return work({ path: file, name, encoding, bytes: stats.size });
   return withScratchFile(async (path) => {
     const chunks = file === "-" ? process.stdin : createReadStream(file);
-    await writeFile(path, chunks).catch(fail);
+    await writeFile(path, chunks, { mode: PRIVATE_FILE_MODE }).catch(fail);
     return work({ path, name, encoding, bytes: (await stat(path)).size });
   });
 }

@@ -1,13 +1,14 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
-import { QuorateError } from "@quorate/base";
+import { PRIVATE_FOLDER_MODE, QuorateError } from "@quorate/base";
 import { replaceFile, shellWord } from "@quorate/io";
 import { formatOwnerUri } from "@quorate/net/node";
 import type { Command } from "commander";
 import { parseHostAndPort } from "@quorate/sdk";
 import { TLS_FILES } from "@quorate/server";
 import type { CertificateWithKey } from "./make-certificates.ts";
+import { ignoreInGit } from "../shared/git-ignore.ts";
 import { wholeNumber } from "../shared/options.ts";
 import { print, printJson, printMessage } from "../shared/output.ts";
 import { parsePeers } from "../start/serve/serve.ts";
@@ -72,8 +73,7 @@ async function makeCerts({ cluster, peers, client, folder, days, renew, json }: 
   for (const subject of [...subjects, operator]) {
     if (!renew && existsSync(join(subject.folder, TLS_FILES.cert))) continue;
     const { cert, key } = await makeCertificate(authority, { ...subject, days });
-    mkdirSync(subject.folder, { recursive: true, mode: 0o700 });
-    await replaceFile(join(subject.folder, TLS_FILES.key), key);
+    await writeKey(folder, join(subject.folder, TLS_FILES.key), key);
     await replaceFile(join(subject.folder, TLS_FILES.cert), cert);
     await replaceFile(join(subject.folder, TLS_FILES.ca), authority.cert);
     newFolders.push(subject.folder);
@@ -85,14 +85,20 @@ async function makeCerts({ cluster, peers, client, folder, days, renew, json }: 
   print(`Commands reach the cluster with: --tls ${shellWord(operator.folder)}`);
 }
 
+/** @param root - the folder of all certificates. */
+async function writeKey(root: string, file: string, key: string): Promise<void> {
+  mkdirSync(dirname(file), { recursive: true, mode: PRIVATE_FOLDER_MODE });
+  await ignoreInGit(root, ["ca.key*", `${TLS_FILES.key}*`]);
+  await replaceFile(file, key);
+}
+
 /** Returns the authority in `folder`, or else a new one. Warns if it will not serve for `days`. */
 async function readOrCreateAuthority(folder: string, cluster: string, days: number): Promise<CertificateWithKey> {
   const { inspectAuthority, makeAuthority } = await loadX509();
   const [certFile, keyFile] = [join(folder, "ca.crt"), join(folder, "ca.key")];
   if (!existsSync(certFile)) {
     const created = await makeAuthority(cluster);
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    await replaceFile(keyFile, created.key);
+    await writeKey(dirname(folder), keyFile, created.key);
     await replaceFile(certFile, created.cert);
     return created;
   }

@@ -6,6 +6,7 @@ import type { Command } from "commander";
 
 import { QuorateError, reasonOf } from "@quorate/base";
 import { readTextFile, shellWord } from "@quorate/io";
+import { ignoreInGit } from "../shared/git-ignore.ts";
 import { packageFile } from "@quorate/server/package-file";
 import { parsePath } from "../shared/options.ts";
 import { print, printMessage } from "../shared/output.ts";
@@ -19,6 +20,8 @@ interface PackageJson {
 }
 
 const SCRIPTS: Names = { dev: "quorate up --app app.ts", start: "tsx main.ts", test: "tsc && tsx --test app.test.ts" };
+/** With the data of `quorate up`, and the names that the manual gives to keys and tokens. */
+const IGNORED = ["node_modules", ".quorate", "*.key", "*.token", "tokens.json"];
 const TOOLS = ["@types/node", "esbuild", "tsx", "typescript"];
 
 /** Adds the command `quorate init`. */
@@ -26,7 +29,7 @@ export function addInit(program: Command): void {
   program.command("init").argument("[folder]", "where to write it", parsePath, ".").action(init);
 }
 
-function init(folder: string): void {
+async function init(folder: string): Promise<void> {
   const template = packageFile("template");
   const files = readdirSync(template).sort();
   const existing = files.filter((file) => existsSync(join(folder, file)));
@@ -37,7 +40,7 @@ function init(folder: string): void {
   const tarball = has(given, "quorate") ? null : packQuorate(folder);
   for (const file of files) writeFileSync(join(folder, file), readFileSync(join(template, file)));
   writeFileSync(manifestFile, `${JSON.stringify(completeManifest(given, tarball), null, 2)}\n`);
-  if (!existsSync(join(folder, ".gitignore"))) writeFileSync(join(folder, ".gitignore"), "node_modules\n.quorate\n");
+  await ignoreInGit(folder, IGNORED);
   for (const line of [
     `Wrote ${[...files, ...(tarball === null ? [] : [tarball])].join(", ")} and package.json. Next:`,
     ...(folder === "." ? [] : [`  cd ${shellWord(folder)}`]),

@@ -9,7 +9,7 @@ import { existsSync, renameSync } from "node:fs";
 import { mkdtemp, open, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { Worker } from "node:worker_threads";
-import { QuorateError, reasonOf } from "@quorate/base";
+import { PRIVATE_FILE_MODE, QuorateError, reasonOf } from "@quorate/base";
 import { findSimulation } from "@quorate/server/connect";
 import { removeSeal, syncFolderOf } from "./seal.ts";
 import { placeDatabase, writeInRun } from "./simulated.ts";
@@ -33,8 +33,8 @@ export async function writeBackup(save: () => Iterable<Uint8Array>, name: string
   try {
     folder = await mkdtemp(`${path}.partial-`);
     const [source, target] = [join(folder, "pages.db"), join(folder, "compact.db")];
-    await writeFile(source, save());
-    await writeFile(target, "", { mode: 0o600 });
+    await writeFile(source, save(), { mode: PRIVATE_FILE_MODE });
+    await writeFile(target, "", { mode: PRIVATE_FILE_MODE });
     // The loaders of the application are of no use here, and Node would repeat its warning about node:sqlite.
     const worker = new Worker(COMPACT, { eval: true, workerData: { source, target }, execArgv: ["--no-warnings"] });
     const [exitCode] = (await once(worker, "exit")) as [number];

@@ -8,6 +8,7 @@
  */
 import { closeSync, existsSync, openSync, statSync } from "node:fs";
 import { pathToFileURL } from "node:url";
+import { PRIVATE_FILE_MODE } from "@quorate/base";
 import type { ApplyPlan, CallOutcome, Doubt, LogEntry } from "@quorate/sdk";
 import { SCHEMA_PRAGMAS } from "../commands/authorizer.ts";
 import { digestOf } from "../versions/digest.ts";
@@ -60,6 +61,8 @@ export class DatabaseFile {
   constructor(path: string, slow: SlowCommands) {
     this.#slow = slow;
     this.#path = path;
+    // SQLite would create a file that all users can read. It gives its WAL and journal the mode of the database.
+    if (!existsSync(path)) closeSync(openSync(path, "a", PRIVATE_FILE_MODE));
     this.#writer = connectTo(path);
     let descriptor;
     try {

@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import zlib from "node:zlib";
+import { PRIVATE_FILE_MODE } from "@quorate/base";
 
 export interface Seal {
   /** A file with another position is another copy, such as a backup, about which the seal says nothing. */
@@ -34,7 +35,7 @@ export function readSeal(path: string): Seal | null {
 
 export function writeSeal(path: string, { position, checksum, note = "" }: Seal): void {
   const draft = `${sealPathOf(path)}.new`;
-  writeFileSync(draft, `${checksum}\n${position}\n${note}\n`, { flush: true });
+  writeFileSync(draft, `${checksum}\n${position}\n${note}\n`, { flush: true, mode: PRIVATE_FILE_MODE });
   renameSync(draft, sealPathOf(path));
 }
 

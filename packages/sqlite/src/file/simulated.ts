@@ -1,5 +1,6 @@
 /** In a simulated run, each process has private files in place of those that it names, and writes them synchronously. */
 import { appendFileSync, rmSync, writeFileSync } from "node:fs";
+import { PRIVATE_FILE_MODE } from "@quorate/base";
 import type { Simulation } from "@quorate/server/connect";
 import { openConnection, valueOf } from "../driver.ts";
 import { sealPathOf } from "./seal.ts";
@@ -17,7 +18,7 @@ export async function writeInRun(
   path: string,
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<void> {
-  writeFileSync(path, "");
+  writeFileSync(path, "", { mode: PRIVATE_FILE_MODE });
   for await (const chunk of chunks) appendFileSync(path, chunk);
 }
 

@@ -7,7 +7,7 @@
 import { existsSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { argument, QuorateError, reasonOf, sharedByCopies, warn } from "@quorate/base";
+import { argument, PRIVATE_FILE_MODE, QuorateError, reasonOf, sharedByCopies, warn } from "@quorate/base";
 import { type ApplyPlan, type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
 import { findSimulation } from "@quorate/server/connect";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
@@ -226,7 +226,7 @@ export class FileKeeper {
     const file = this.#opened;
     const incoming = `${this.#path}.incoming`;
     try {
-      if (findSimulation() === undefined) await writeFile(incoming, stream, { flush: true });
+      if (findSimulation() === undefined) await writeFile(incoming, stream, { flush: true, mode: PRIVATE_FILE_MODE });
       else await writeInRun(incoming, stream);
       requireReadableSchema(incoming);
     } catch (error) {

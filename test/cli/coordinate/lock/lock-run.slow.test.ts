@@ -203,6 +203,8 @@ describe("quorate lock run", () => {
 
     const listed = await quorate(["lock", "list"], env);
     assert.match(listed.stdout, /lock +state +holder +for +left +token +session\nbusy +held /);
+    // The arguments of a command may hold passwords.
+    assert.match(listed.stdout, new RegExp(`${hostname()}:${holder.process.pid} node  `));
     const sessions = await quorate(["session", "list"], env);
     assert.match(sessions.stdout, new RegExp(`\\n\\d+ +${hostname()}:${holder.process.pid} .* ago .* busy\\n`));
 

@@ -1,4 +1,5 @@
 import { constants } from "node:os";
+import { basename } from "node:path";
 
 import { isLaterRefusal, isOutage, QuorateError, showDuration, waitBriefly } from "@quorate/base";
 import { type HeldLock, JEOPARDY_FRACTION, type LockClient, type LockListing } from "@quorate/lock";
@@ -152,7 +153,9 @@ async function acquire(
     waitController.abort();
   };
   for (const signal of END_SIGNALS) process.on(signal, stopWaiting);
-  const value = new TextEncoder().encode(`${owner} ${command.join(" ")}`).subarray(0, 256);
+  // Other clients see the value, and the log keeps it. So it names only the program: the arguments may hold passwords.
+  const program = basename(command[0]!.split(/[\s=]/)[0]!);
+  const value = new TextEncoder().encode(`${owner} ${program}`).subarray(0, 256);
   const { timeoutMs } = timeoutOf(options);
   // After SIGTERM, the command has as long to end as under a lock in jeopardy.
   const holdMsMax = options.holdMax ? options.holdMax + Math.ceil(options.ttl * JEOPARDY_FRACTION) : 0;
