@@ -1,5 +1,6 @@
 import { brandClass } from "./copies.ts";
 import { type Reason, REASONS } from "./reasons.ts";
+import { hideCredentials } from "./text/hide-credentials.ts";
 
 /**
  * Every error code; docs/reference/errors.md has the outcomes of each, and what to do. `DEADLINE`, `ABORTED`, `CLOSED`,
@@ -190,7 +191,9 @@ export class QuorateError extends Error {
     reason: Reason | null = cause instanceof QuorateError ? cause.reason : null,
   ) {
     // A message may quote the error of an auxiliary request, whose doubt does not concern this outcome.
-    super(outcome === "unknown" ? message : `${message}`.replaceAll(` ${SETTLE_HINT}`, ""), { cause });
+    const text = outcome === "unknown" ? `${message}` : `${message}`.replaceAll(` ${SETTLE_HINT}`, "");
+    // A refusal has the application's own words, which may be meant for its users and must stay exact.
+    super(code === "REFUSED" ? text : hideCredentials(text), { cause });
     this.name = "QuorateError";
     this.code = code;
     this.reason = reason !== null && REASONS[reason]?.code === code ? reason : null;

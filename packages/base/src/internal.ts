@@ -160,6 +160,7 @@ export {
 } from "./value/sealed.ts";
 export { showData } from "./value/show-data.ts";
 export { durationMs } from "./text/parse-duration.ts";
+export { hideCredentials } from "./text/hide-credentials.ts";
 export { readableText } from "./text/readable-text.ts";
 export { showBytes, showDuration, showTable } from "./text/show.ts";
 export { isDatePrototype, prepareNumber, SpecialValue } from "./value/special-value.ts";

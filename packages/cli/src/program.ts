@@ -1,5 +1,5 @@
 import { type Argument, Command, Help, type Option } from "commander";
-import { nearestName } from "@quorate/base";
+import { hideCredentials, nearestName } from "@quorate/base";
 import { allCommands, pathOf } from "./shared/command-tree.ts";
 import { refuseMissingValues } from "./shared/missing-values.ts";
 import { explainEtcdFlag } from "./start/serve/etcd-flags.ts";
@@ -282,10 +282,12 @@ function requireSubcommand(command: Command): void {
 }
 
 function usageLine(text: string, command: Command): string {
-  const why = text
+  const why = hideCredentials(text)
     .trim()
     .replace(/^error: /, "")
-    .replaceAll("\n", " ");
+    .replaceAll("\n", " ")
+    // The value may be the password for another tool, as in --user=root:secret.
+    .replace(/^(unknown option '--[^=']+)=.*'/, "$1'");
   const ofEtcd = command.name() === "serve" ? explainEtcdFlag(why) : null;
   if (ofEtcd !== null) return `quorate: ${ofEtcd}\n`;
   const subcommands = command.commands.map((child) => child.name()).join(" | ");

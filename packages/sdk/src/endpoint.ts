@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { hideCredentials, QuorateError } from "@quorate/base";
 import type { ConnectOptions } from "./connect-options.ts";
 
 const ADDRESS_PATTERN =
@@ -87,7 +87,8 @@ function parseAddress(address: unknown): HostAndPort & { readonly scheme: string
 }
 
 function addressError(address: unknown, why: string): QuorateError {
-  const shownAddress = typeof address === "string" ? JSON.stringify(address.slice(0, 100)) : `a ${typeof address}`;
+  const shownAddress =
+    typeof address === "string" ? JSON.stringify(hideCredentials(address).slice(0, 100)) : `a ${typeof address}`;
   const message = `${shownAddress} is not the address of a node: ${why}. Give host:port, as in 127.0.0.1:7401`;
   return new QuorateError("BAD_OPTION", "not-applied", message);
 }

@@ -1,4 +1,4 @@
-import { QuorateError, showTable } from "@quorate/base";
+import { hideCredentials, QuorateError, showTable } from "@quorate/base";
 import { escapeControls } from "@quorate/io";
 
 /**
@@ -42,7 +42,10 @@ export function printTable(columns: readonly string[], rows: readonly (readonly 
 /** Prints an error to standard error, as one line of text or JSON. */
 export function printError(error: unknown, json: boolean): void {
   const code = error instanceof QuorateError ? error.code : "";
-  const message = error instanceof Error ? error.message : String(error);
+  const message =
+    error instanceof QuorateError
+      ? error.message
+      : hideCredentials(error instanceof Error ? error.message : String(error));
   const outcome = error instanceof QuorateError ? error.outcome : "";
   if (json) writeLine(process.stderr, JSON.stringify({ error: code, outcome, message }));
   else printMessage(`${message}${code === "" ? "" : ` (${code})`}`);
