@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { createServer } from "node:http";
 import { get } from "node:https";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
@@ -7,30 +8,67 @@ import { connect as connectTls } from "node:tls";
 import { DIRECT_ROUTE } from "@quorate/client";
 import { formatOwnerUri } from "@quorate/net/node";
 import { sessionCommands } from "@quorate/machine";
-import { compare, connect, type ConnectOptions, operation, type Quorate, QuorateError } from "quorate";
+import {
+  actor,
+  compare,
+  connect,
+  type ConnectOptions,
+  fromReducer,
+  keyed,
+  operation,
+  type Quorate,
+  QuorateError,
+  serveActors,
+} from "quorate";
 import { makeAuthority } from "../../../packages/cli/src/security/make-certificates.ts";
+import { ClientTag } from "../../../packages/net/src/codec/tags.ts";
 import { readClientTls } from "../../../packages/server/src/security/tls-folder.ts";
 import { newToken } from "../../../packages/server/src/security/tokens.ts";
+import { accounts, payments, receipts } from "../../../template/app.ts";
 import { until } from "../../net/sockets.ts";
 import { CLUSTER, type SecuredCluster, sendRaw, startSecured } from "./cluster.ts";
+
+const wallets = actor({ name: "wallets", initial: 0, handle: (cents, by) => [cents + by, cents + by] });
+const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: () => [0, 0] });
+const notes = keyed(fromReducer({ name: "notes", version: 1, initial: 0, apply: () => [0, 0] }));
+const workerServer = createServer();
 
 let cluster: SecuredCluster;
 let trusting = "";
 let token = "";
+let removedToken = "";
 let admin: Quorate;
 const open: Quorate[] = [];
 
 before(async () => {
-  cluster = await startSecured(1);
+  cluster = await startSecured(1, { actors: true, allowDeploy: true, groups: 1, machines: [counter, notes] });
   trusting = await cluster.certify("operator", formatOwnerUri(CLUSTER, { client: "operator" }));
   admin = client({ tls: trusting });
   await admin.kv.put("app/a", "1");
   await admin.kv.put("secret/a", "gold");
-  token = cluster.addToken("web", { read: ["config/"], write: ["app/"], lock: ["jobs/"] });
-  await accepted(token);
+  await once(workerServer.listen(0, "127.0.0.1"), "listening");
+  const worker = await serveActors(admin, [wallets], { url: `http://127.0.0.1:${workerServer.address().port}/` });
+  workerServer.on("request", worker.handler);
+  token = cluster.addToken("web", {
+    read: ["config/", "quorate/services/"],
+    write: ["app/"],
+    writeKeyspace: ["mail/acme"],
+    lock: ["jobs/"],
+  });
+  removedToken = cluster.addToken("former", { admin: true });
+  await accepted(removedToken);
+  const former = withToken(removedToken).actor(wallets).at("ann");
+  await former.call(0);
+  cluster.removeToken("former");
+  await isDenied(
+    (async () => {
+      for (;;) await former.call(0);
+    })(),
+  );
 });
 after(async () => {
   await Promise.all(open.map((each) => each.close()));
+  workerServer.close();
   await cluster.stop();
 });
 
@@ -79,6 +117,7 @@ test("a token allows what it grants", async () => {
   assert.equal((await web.kv.get("app/b"))?.text, "2");
   assert.equal(await web.kv.get("config/a"), null);
   assert.equal((await web.kv.range({ prefix: "app/" })).entries.length, 2);
+  await web.tenants("mail").at("acme").put("a", "1");
   await web.lock.withLock("jobs/one", (held) => held.assertHeld());
 });
 
@@ -116,9 +155,61 @@ const attempts: Readonly<Record<string, (web: Quorate) => Promise<unknown>>> = {
   "changes the members": (web) => web.client.changeMembers(url(), { action: "remove", node: 1, force: true }),
   "activates an upgrade": (web) => web.client.activateVersions(url(), true),
 };
-for (const [what, attempt] of Object.entries(attempts)) {
-  test(`a token with other rights is refused when it ${what}`, async () => isDenied(attempt(withToken(token))));
+const store = { open: () => "", apply: () => [], save: () => [], load: () => undefined, setPosition: () => undefined };
+/** By the member of a connection, for those that the table above does not try. */
+const attemptsByMember: Readonly<Record<string, (web: Quorate) => Promise<unknown>>> = {
+  actor: (web) => web.actor(wallets).at("ann").call(1),
+  atomic: (web) => web.atomic().call(web.keyed(notes).at("a"), 1).commit(),
+  keyed: (web) => web.keyed(notes).at("a").call(1),
+  keyspace: (web) => web.keyspace("orders").put("a", "1"),
+  log: (web) => web.log("sales").append(1),
+  machine: (web) => web.machine(counter).call(1),
+  queue: (web) => web.queue(receipts).add({ number: 1, from: "a", to: "b", cents: 1 }),
+  replicate: (web) => web.replicate("sum", store).then((replica) => replica.call(1)),
+  room: (web) => web.room(accounts).at("ann").read(),
+  schedule: (web) => web.schedule("report", { cron: "* * * * *", timeZone: "UTC" }, assert.fail),
+  seed: (web) => web.seed("sum", store),
+  table: (web) => web.table(payments).at("acme").get(1),
+  tenants: (web) => web.tenants("mail").at("acme2").put("a", "1"),
+  transact: (web) => web.transact((tx) => tx.table(payments).at("acme").get(1)),
+};
+const bytes = new Uint8Array([0xf6]);
+const toCounter = { ...DIRECT_ROUTE, machine: "counter", minRevision: 0 };
+/** By the tag of the frame, for programs that do without the client library. */
+const frames = {
+  call: { ...toCounter, kind: "call", session: 0, number: 1, releasedTo: 0, command: bytes },
+  read: { ...toCounter, kind: "read", level: "stale", query: bytes },
+  watch: { ...toCounter, kind: "watch", request: bytes, windowBytes: 1024 },
+  status: { kind: "status" },
+  snapshot: { ...DIRECT_ROUTE, kind: "snapshot", slot: 0, position: 0, minRevision: 0 },
+  activate: { ...DIRECT_ROUTE, kind: "activate", force: true },
+  members: { ...DIRECT_ROUTE, kind: "members", action: "remove", node: 1, force: true },
+  nodeRequest: { kind: "node-request", topic: "report", content: bytes },
+};
+
+for (const [what, attempt] of Object.entries({ ...attempts, ...attemptsByMember })) {
+  test(`a token with other rights, and a removed one, are refused when it ${what in attempts ? what : `uses q.${what}`}`, async () => {
+    await using web = withToken(token);
+    await isDenied(attempt(web));
+    await using former = withToken(removedToken);
+    // A request to a named node reports each refused connection as NO_REPLICA.
+    await assert.rejects(attempt(former), ({ code, outcome, message }) => {
+      return outcome === "not-applied" && (code === "DENIED" || /this token is not known here/u.test(message));
+    });
+  });
 }
+
+test("each kind of request is tried, and none of the attempts has changed the actor", async () => {
+  // A listing shows what the token may read (keyspace-names.slow.test.ts). `owner` and `close` concern only the client.
+  const members = ["kv", "lock", "client", "keyspaces", "owner", "close", ...Object.keys(attemptsByMember)];
+  assert.deepEqual(Object.keys(admin).sort(), members.sort());
+  await isDenied(withToken(removedToken).keyspaces());
+  const ofConnection = ["hello", "more", "cancel", "ping", "route"];
+  assert.deepEqual(Object.keys(ClientTag).sort(), [...ofConnection, ...Object.keys(frames)].sort());
+  for (const [tag, frame] of Object.entries(frames))
+    assert.equal((await sendRaw(url(), cluster.trustOnly, token, { ...frame, id: 1 })).code, "DENIED", tag);
+  assert.equal(await admin.actor(wallets).at("ann").call(0), 0);
+});
 
 test("a client cannot act in the session of another one", async () => {
   const held = await admin.lock.acquire("jobs/guarded");

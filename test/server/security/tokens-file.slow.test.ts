@@ -52,6 +52,29 @@ test("--all gives a right for all names", async () => {
   assert.deepEqual({ read, write, lock, readKeyspace }, { read: [], write: ["a/"], lock: [""], readKeyspace: [""] });
 });
 
+test("a right for a keyspace or a tenant covers no other whose name begins with the same letters", async () => {
+  const meanings = {
+    mail: "mail/",
+    "mail/acme": "mail/acme/",
+    "mail/": "mail/",
+    "mail/acme/in": "mail/acme/in",
+    "orders//2027": "orders//2027",
+    "table.": "table.",
+  };
+  const grants = Object.keys(meanings);
+  writeFileSync(file, JSON.stringify({ tokens: [{ name: "a", sha256: hash, readKeyspace: grants }] }));
+  await quorate(["token", "add", "b", ...grants.map((grant) => `--write-keyspace=${grant}`), "--tokens", file]);
+  const [stored, added] = JSON.parse(readFileSync(file, "utf8")).tokens;
+  assert.deepEqual([stored.readKeyspace, added.writeKeyspace], [Object.values(meanings), Object.values(meanings)]);
+});
+
+test("--actor gives the rights to find the workers of one kind of actor, and to call them", async () => {
+  rmSync(file, { force: true });
+  await quorate(["token", "add", "a", "--actor", "carts", "--tokens", file]);
+  const [{ read, machines }] = readTokens(file);
+  assert.deepEqual([read, machines], [["quorate/services/quorate.actors.carts/"], ["quorate.actors.carts"]]);
+});
+
 test("commands at the same time lose no token, and a short write loses none", async () => {
   rmSync(file, { force: true });
   const add = (name: string) => ["token", "add", name, "--admin", "--tokens", file];
