@@ -84,3 +84,4 @@ export { APPENDED_ENTRIES_MAX, listConditionKeys, spanOfAppend } from "./keyspac
 export { EntryCounts } from "./keyspace/logs/entry-counts.ts";
 export { type AppendConditions, type LatchConditions, LogSender } from "./keyspace/logs/log-sender.ts";
 export { KEYSPACE_NAME_LENGTH_MAX } from "./keyspace/routing.ts";
+export { dueDateIn, dueDateOf, dueMark, JobKeys, jobName, QUEUES_PREFIX } from "./queues/job-keys.ts";

@@ -94,6 +94,7 @@ export class PlainStore {
   query(query: Query, revision: number): Answer | null {
     switch (query.kind) {
       case "status":
+      case "queue":
         return null;
       case "transaction": {
         if (query.when.length > 0) return null;

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queue, typed } from "@quorate/app";
+import { JobKeys } from "@quorate/kv";
 import { jobQueue } from "../../../packages/sdk/src/recipes/index.ts";
-import { JobKeys } from "../../../packages/sdk/src/recipes/job-keys.ts";
 import { startCluster, type VirtualClient } from "../../cluster/virtual-cluster.ts";
 
 const HOUR_MS = 3_600_000;

@@ -205,11 +205,18 @@ const resultField: Conversion<Result> = unionField<Result>({
 });
 
 const rangeReads = listField(unionField<RangeRead>({ range: [RANGE_READ, rangeReadFields] }), LIST_LENGTH_MAX);
+function queueName(value: unknown): string {
+  const name = text(value);
+  if (name.includes("/")) throw new TypeError("expected the name of a queue, without a slash");
+  return name;
+}
+
 const queryField = unionField<Query>({
   get: [1, { key: text, atRevision: nonNegativeInteger }],
   range: [2, { range, after: text, limit: count, flags, atRevision: nonNegativeInteger }],
   status: [3, {}],
   transaction: [4, { when: compares, operations: rangeReads, otherwise: rangeReads }],
+  queue: [5, { queue: queueName, list: nameField({ free: 1, marks: 2 }), after: text, limit: count }],
 });
 const answerField = unionField<Answer>({
   refused,

@@ -258,7 +258,20 @@ export type Query =
   | { readonly kind: "get"; readonly key: string; readonly atRevision: number }
   | RangeQuery
   | { readonly kind: "status" }
-  | ReadTransaction;
+  | ReadTransaction
+  | QueueQuery;
+/**
+ * Reads one page from the index of a job queue, as a `RangeDone`. `free` lists the keys of the jobs that are neither
+ * claimed nor delayed, after the key `after`. `marks` lists the earliest due marks, by date. An empty page with a cursor
+ * means that the index is being built: ask again. Nodes up to 0.8.0 do not know this query.
+ */
+export interface QueueQuery {
+  readonly kind: "queue";
+  readonly queue: string;
+  readonly list: "free" | "marks";
+  readonly after: string;
+  readonly limit: number;
+}
 /**
  * A transaction that only reads. Clients send it as a query, so it adds no entry to the log. If the
  * results do not all fit in one page, or the ranges have more than `rangeKeysMax` keys together, the

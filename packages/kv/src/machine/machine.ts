@@ -8,6 +8,7 @@ import {
   type StateMachine,
   type Watcher,
 } from "@quorate/machine";
+import { QueueIndexes } from "../queues/queue-index.ts";
 import {
   type Answer,
   type ChangeCause,
@@ -65,6 +66,7 @@ export class KvMachine implements StateMachine<KvShape> {
   readonly #context: MachineContext;
   readonly #step: Step;
   readonly #watches: Watches;
+  readonly #queues: QueueIndexes;
 
   constructor(store: Store, history: History, limits: KvLimits, context: MachineContext, step: Step, watches: Watches) {
     this.#store = store;
@@ -73,6 +75,7 @@ export class KvMachine implements StateMachine<KvShape> {
     this.#context = context;
     this.#step = step;
     this.#watches = watches;
+    this.#queues = new QueueIndexes(store, limits);
   }
 
   /** @param beforeCommit - may change more keys. If it throws, nothing changes. */
@@ -152,6 +155,8 @@ export class KvMachine implements StateMachine<KvShape> {
         return this.#readTransaction(query);
       case "status":
         return this.#status();
+      case "queue":
+        return this.#queues.answer(query);
     }
   }
 
@@ -240,6 +245,7 @@ export class KvMachine implements StateMachine<KvShape> {
     const states = this.#step.end();
     if (states.length === 0) return;
     this.#history.record(states, cause, this.#step.logTimeMs);
+    this.#queues.noteChanges(states);
     this.#watches.wakeWatchersOf(states);
   }
 }

@@ -1,85 +1,106 @@
+/**
+ * What a worker knows about its queue: the jobs that may be free, and the labels that are running. It keeps nothing of a
+ * job that is claimed or delayed, so its size does not depend on these.
+ *
+ * 1. A name becomes a candidate if a list has it, if its job is put, or if its `takenKey` is deleted.
+ * 2. It stops being one if its job is deleted, if its `takenKey` is put, or if a read shows that it is not free.
+ * 3. The revision that adds a job tells all about it. Any other candidate must be read before it is claimed.
+ *
+ * Invariants:
+ * - Once the watch has caught up, each free job is a candidate. A candidate need not be free: the claim decides.
+ * - Each change of a job replaces its candidate. A read counts only for the candidate with which it began, so it
+ *   cannot undo a later change.
+ */
 import { compareKeys, createSortedMap, type SortedMap } from "@quorate/base";
-import type { FollowedChange, KvEntry } from "@quorate/kv";
-import type { JobKeys } from "./job-keys.ts";
+import type { JobKeys, KvChange, KvEntry } from "@quorate/kv";
 
-const DUE_MARK = "due at ";
-const utf8Decoder = new TextDecoder();
-
-/** Returns the value of `takenKey` for a job that must not start before a date. */
-export function dueMark(dateMs: number): string {
-  return `${DUE_MARK}${dateMs}`;
+/** What a claim needs to know about a job. */
+export interface JobFacts {
+  readonly entry: KvEntry;
+  readonly label: string | undefined;
+  /** Whether the job has a `reportedKey`. */
+  readonly isReported: boolean;
+  /** False if the facts come from the watch, which does not repeat the label of a job that returns from the failed list. */
+  readonly wasRead: boolean;
 }
 
-/** The reverse of `dueMark`; null for any other value. */
-export function dueDateOf(mark: string): number | null {
-  return mark.startsWith(DUE_MARK) ? Number(mark.slice(DUE_MARK.length)) || 0 : null;
+export interface Candidate {
+  readonly name: string;
+  /** Null if the job must be read. */
+  facts: JobFacts | null;
 }
 
-type MarkPlace = readonly [dateMs: number, key: string];
+const utf8Decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Follows the changes of a queue, so that a worker finds its next job without passing those that wait. */
+/** Unlike `text`, this does not throw for bytes that another program has put there. */
+export function labelIn(entry: KvEntry | null | undefined): string | undefined {
+  return entry ? utf8Decoder.decode(entry.value) : undefined;
+}
+
 export class JobIndex {
   readonly #keys: JobKeys;
-  readonly #takenPrefix: string;
-  /** By name: the place of each job in the order of arrival. */
-  readonly #places = new Map<string, number>();
-  readonly #taken = new Set<string>();
-  /** By place: the keys of the jobs that nobody has taken. */
-  readonly #free: SortedMap<number, string> = createSortedMap((one, other) => one - other);
-  readonly #marks: SortedMap<MarkPlace, KvEntry> = createSortedMap(
-    (one, other) => one[0] - other[0] || compareKeys(one[1], other[1]),
-  );
-  #lastPlace = 0;
+  readonly #candidates: SortedMap<string, Candidate> = createSortedMap(compareKeys);
+  readonly #runningLabels = new Set<string>();
 
   constructor(keys: JobKeys) {
     this.#keys = keys;
-    this.#takenPrefix = keys.takenKey("");
   }
 
-  /** The date of the earliest mark; Infinity if there is none. */
-  get firstDateMs(): number {
-    return this.#marks.minKey()?.[0] ?? Infinity;
+  get size(): number {
+    return this.#candidates.size;
   }
 
-  /** Yields the keys of the jobs that may start, oldest first. */
-  *freeJobs(): Generator<string> {
-    for (const [, key] of this.#free.entries()) yield key;
+  /** Whether the job has not changed since `candidate` was yielded. */
+  has(candidate: Candidate): boolean {
+    return this.#candidates.get(candidate.name) === candidate;
   }
 
-  /** Returns the earliest marks up to a date. */
-  readDue(dateMs: number, countMax: number): readonly KvEntry[] {
-    const due: KvEntry[] = [];
-    for (const [[markMs], entry] of this.#marks.entries()) {
-      if (markMs > dateMs || due.length === countMax) break;
-      due.push(entry);
+  /** Yields the candidates, oldest first, except those that are known to wait for their label. */
+  *candidates(): Generator<Candidate> {
+    for (const [, candidate] of this.#candidates.entries()) {
+      const label = candidate.facts?.label;
+      if (label === undefined || !this.#runningLabels.has(label)) yield candidate;
     }
-    return due;
   }
 
-  noteChange(change: FollowedChange): void {
-    const { key, entry } = change;
-    const isJob = key.startsWith(this.#keys.jobsPrefix);
-    if (!isJob && !key.startsWith(this.#takenPrefix)) return;
-    const name = this.#keys.nameOf(key);
-    if (!isJob) this.#noteTaken(name, change);
-    else if (entry !== null && !this.#places.has(name)) this.#places.set(name, ++this.#lastPlace);
-    const place = this.#places.get(name);
-    if (place === undefined) return;
-    if (isJob && entry === null) this.#places.delete(name);
-    if (this.#places.has(name) && !this.#taken.has(name)) this.#free.set(place, this.#keys.jobKey(name));
-    else this.#free.delete(place);
+  noteListed(name: string): void {
+    if (this.#candidates.get(name) === undefined) this.#candidates.set(name, { name, facts: null });
   }
 
-  #noteTaken(name: string, { key, entry, previous }: FollowedChange): void {
-    const [beforeMs, dateMs] = [dateOf(previous), dateOf(entry)];
-    if (beforeMs !== null) this.#marks.delete([beforeMs, key]);
-    if (dateMs !== null) this.#marks.set([dateMs, key], entry!);
-    if (entry === null) this.#taken.delete(name);
-    else this.#taken.add(name);
+  noteRunning(label: string): void {
+    this.#runningLabels.add(label);
   }
-}
 
-/** Unlike `text`, this does not throw for bytes that another program has put there. */
-function dateOf(entry: KvEntry | null): number | null {
-  return entry && dueDateOf(utf8Decoder.decode(entry.value));
+  /** @param facts - null if the job is taken or gone. */
+  noteRead(candidate: Candidate, facts: JobFacts | null): void {
+    if (!this.has(candidate)) return;
+    if (facts === null) this.#candidates.delete(candidate.name);
+    else candidate.facts = facts;
+  }
+
+  /** Takes all changes of one revision. */
+  noteChanges(changes: readonly KvChange[]): void {
+    const keys = this.#keys;
+    const entries = new Map(changes.map((change) => [change.key, change.kind === "put" ? change.entry : null]));
+    const names = new Set<string>();
+    for (const [key, entry] of entries) {
+      const name = keys.nameOf(key);
+      if (key !== keys.runningKey(name)) names.add(name);
+      else if (entry === null) this.#runningLabels.delete(name);
+      else this.#runningLabels.add(name);
+    }
+    for (const name of names) this.#noteJob(name, entries);
+  }
+
+  /** @param entries - by key; null if it was deleted. */
+  #noteJob(name: string, entries: ReadonlyMap<string, KvEntry | null>): void {
+    const keys = this.#keys;
+    const [job, taken] = [entries.get(keys.jobKey(name)), entries.get(keys.takenKey(name))];
+    if (job === null || taken) this.#candidates.delete(name);
+    else if (job?.version === 1) {
+      const label = labelIn(entries.get(keys.labelKey(name)));
+      this.#candidates.set(name, { name, facts: { entry: job, label, isReported: false, wasRead: false } });
+    } else if (job !== undefined || taken === null || this.#candidates.get(name) !== undefined)
+      this.#candidates.set(name, { name, facts: null });
+  }
 }

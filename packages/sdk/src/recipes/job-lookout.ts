@@ -17,11 +17,10 @@
  * - Safety depends on nothing here: claims alone decide who runs a job.
  */
 import { forwardAbort, hasCode } from "@quorate/base";
+import { dueDateIn, type JobKeys } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { sleep } from "./holding.ts";
-import { dueDateOf } from "./job-index.ts";
-import type { JobKeys } from "./job-keys.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
 
 /** A busy semaphore cannot change its size, so another number needs another lock name. */
@@ -33,7 +32,7 @@ const BACKLOG_MS = 50;
 const CREDIT_PER_WIN = 5;
 const CREDIT_AT_WAKING = 2;
 const CREDIT_MAX = 10;
-/** A sleeper must load the queue again. So a worker gets one more credit for this many keys. */
+/** A sleeper must list the free jobs again. So a worker gets one more credit for this many keys. */
 const KEYS_PER_CREDIT = 1_000;
 
 /** The longest pause between a sleeper's checks is this much for each sleeper, so that all together check at a steady rate. */
@@ -43,8 +42,6 @@ const CHECKED_JOBS = 32;
 /** A worker that is awake and idle claims a job within this time, plus the time of `UNCLAIMED_CHECKS` checks. */
 const UNCLAIMED_MS = 250;
 const UNCLAIMED_CHECKS = 4;
-
-const utf8Decoder = new TextDecoder();
 
 export class JobLookout {
   readonly #quorate: Quorate;
@@ -170,7 +167,7 @@ export class JobLookout {
     // This clock only wakes the worker. That of the cluster decides whether the job starts.
     const dateMs = this.#tools.clock.wallMs();
     for (const { key, value } of taken.entries)
-      if ((dueDateOf(utf8Decoder.decode(value)) ?? Infinity) > dateMs) names.delete(keys.nameOf(key));
+      if ((dueDateIn(value) ?? Infinity) > dateMs) names.delete(keys.nameOf(key));
     return [...names];
   }
 

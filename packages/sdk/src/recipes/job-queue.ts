@@ -1,12 +1,10 @@
 import { argument, asWrite, errorAfterWorkBegan, findJobChange, QuorateError, warn } from "@quorate/base";
 import { shareTimeLimit } from "@quorate/client";
-import { type Operation, operation } from "@quorate/kv";
+import { dueMark, JobKeys, jobName, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, defaultTimeoutOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { whileHolding } from "./holding.ts";
 import type { JobHandler, WorkOptions } from "./job.ts";
-import { dueMark } from "./job-index.ts";
-import { JobKeys, jobName } from "./job-keys.ts";
 import { type JobRunner, JobWorker } from "./job-worker.ts";
 import { NAME_RULE, QUORATE_RULE } from "./name-rule.ts";
 import { retryRecord, scanPresent } from "./queue-admin.ts";
@@ -53,7 +51,8 @@ export interface JobQueue<T> {
  * Returns the job queue with this name. Jobs are JSON values of at most 1 MiB. Prefer `q.queue`, which is built on it.
  *
  * Every job is processed at least once, even if workers die, hang or lose the cluster. Each worker
- * keeps all waiting jobs in memory, so a queue should have at most about 100,000.
+ * keeps the jobs that could start in memory, so a queue should have at most about 100,000 of these.
+ * Delayed jobs cost a worker nothing.
  *
  * @example
  * ```ts

@@ -13,8 +13,8 @@ import {
 } from "@quorate/base";
 import {
   compare,
-  type FollowedChange,
-  type FollowedMap,
+  type JobKeys,
+  type KvChange,
   type KvEntry,
   type Operation,
   operation,
@@ -23,13 +23,12 @@ import {
 import type { HeldLock } from "@quorate/lock";
 import { LocalLease } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import { DueJobs } from "./due-jobs.ts";
 import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
 import type { Job, WorkOptions } from "./job.ts";
 import { gateOf, type JobGate, type Turn } from "./job-gate.ts";
-import { JobIndex } from "./job-index.ts";
-import type { JobKeys } from "./job-keys.ts";
+import type { Candidate, JobFacts } from "./job-index.ts";
 import { JobLookout } from "./job-lookout.ts";
+import { QueueWatch } from "./queue-watch.ts";
 import { operationsIn, parseJob, removeLabel, storeFailure } from "./stored-job.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
 
@@ -67,8 +66,8 @@ function identityOf({ entry, name }: Claim): string {
 }
 
 /** Among the keys that a worker watches, only claims have a session. */
-function isClaim({ entry }: FollowedChange): boolean {
-  return entry !== null && entry.session !== 0;
+function isClaim(change: KvChange): boolean {
+  return change.kind === "put" && change.entry.session !== 0;
 }
 
 class StoppedError extends QuorateError {
@@ -89,6 +88,8 @@ const ALONE_SINCE_ATTEMPT = 3;
 
 /** If workers compete for the oldest job, each chooses at random among up to this many jobs. */
 const CANDIDATES_MAX = new Knob("queues.candidatesMax", 64);
+/** With the job that it has chosen, a worker reads this many of the oldest, so that a backlog does not cost a round trip for each job. */
+const READ_AHEAD = new Knob("queues.readAhead", 16);
 
 /**
  * Processes the jobs of a queue while one session lives. It watches the keys of the queue, unless its `JobLookout` finds
@@ -111,12 +112,12 @@ export class JobWorker<T> {
   readonly #held: HeldLock;
   readonly #gate: JobGate;
   readonly #lookout: JobLookout;
-  /** By the key of the job. The watch may still show these as free. */
+  /** By the name of the job. The watch may still show these as free. */
   readonly #running = new Map<string, Promise<void>>();
   /** Jobs that this worker tried to take since the last change of the queue. */
   readonly #tried = new Set<string>();
-  /** The job whose claim is on its way. */
-  #claimingKey: string | null = null;
+  /** The job whose read or claim is on its way. */
+  #claimingName: string | null = null;
   /** The next job is chosen at random among this many free jobs. */
   #candidateCount = 1;
   #wake: () => void = () => undefined;
@@ -168,34 +169,28 @@ export class JobWorker<T> {
   /** Starts jobs until `stop` aborts, the watch ends, or this worker may sleep. */
   async #startJobs(stop: AbortSignal): Promise<"surplus" | "ended"> {
     this.#tried.clear();
-    let dueJobs: DueJobs | null = null;
-    const [index, lookout] = [new JobIndex(this.#keys), this.#lookout];
-    const noteQueue = (map: FollowedMap): void =>
-      lookout.noteQueue(map.size, () => this.#readyJobs(index, map, 1).length > 0);
-    const queue = await this.#quorate.kv.follow(this.#keys.watchedRange, {
-      signal: stop,
-      onChange: (changes, map) => {
-        for (const change of changes) index.noteChange(change);
-        this.#tried.clear();
-        dueJobs?.noteChange();
-        if (this.#hasCapacity && changes.some(isClaim)) lookout.noteChance();
-        noteQueue(map);
-        this.#wake();
-      },
-    });
-    dueJobs = new DueJobs(this.#quorate, index);
+    const [queue, lookout] = [new QueueWatch(this.#quorate, this.#keys, stop), this.#lookout];
+    const noteQueue = (): void => lookout.noteQueue(queue.startCost, () => this.#readyJobs(queue, 1).length > 0);
     onAbort(queue.ended, () => this.#wake());
-    // In a burst, each worker wakes the next one without delay.
-    const enough = this.#options.concurrency - this.#running.size + 1;
-    if (this.#readyJobs(index, queue, enough).length === enough) lookout.leaveSeat();
     try {
-      while (!queue.ended.aborted && !stop.aborted) {
-        const key = this.#hasCapacity ? this.#chooseJob(index, queue) : null;
-        if (key !== null) {
-          if ((await this.#start(key, queue, stop, false)) === "suspect") await this.#start(key, queue, stop, true);
+      await queue.start((changes) => {
+        this.#tried.clear();
+        if (this.#hasCapacity && changes.some(isClaim)) lookout.noteChance();
+        noteQueue();
+        this.#wake();
+      });
+      noteQueue();
+      // In a burst, each worker wakes the next one without delay.
+      const enough = this.#options.concurrency - this.#running.size + 1;
+      if (this.#readyJobs(queue, enough).length === enough) lookout.leaveSeat();
+      while (!queue.ended.aborted) {
+        const job = this.#hasCapacity ? this.#chooseJob(queue) : null;
+        if (job?.facts === null) await this.#read(job, queue);
+        else if (job !== null) {
+          if ((await this.#start(job, queue, false)) === "suspect") await this.#start(job, queue, true);
         } else if (this.#hasCapacity && lookout.isSurplus) {
           if (!(await lookout.mustWatch(stop))) return "surplus";
-          noteQueue(queue);
+          noteQueue();
         } else {
           // There must be no `await` between `#chooseJob` and the assignment to `#wake`. Otherwise,
           // the worker could miss a change of the queue, and continue to wait.
@@ -204,7 +199,6 @@ export class JobWorker<T> {
       }
       return "ended";
     } finally {
-      dueJobs.close();
       await queue.close();
     }
   }
@@ -213,44 +207,58 @@ export class JobWorker<T> {
     return this.#running.size < this.#options.concurrency;
   }
 
-  /** Returns the key of a job to start; null if there is none. */
-  #chooseJob(index: JobIndex, queue: FollowedMap): string | null {
-    const ready = this.#readyJobs(index, queue, this.#candidateCount);
+  #chooseJob(queue: QueueWatch): Candidate | null {
+    const ready = this.#readyJobs(queue, this.#candidateCount);
     return ready[Math.floor(this.#tools.random() * ready.length)] ?? null;
   }
 
-  /** Returns the keys of the oldest jobs that this worker could try to claim. */
-  #readyJobs(index: JobIndex, queue: FollowedMap, countMax: number): readonly string[] {
-    const ready: string[] = [];
-    for (const key of index.freeJobs()) {
+  /** Returns the oldest jobs that this worker could try to claim. */
+  #readyJobs({ index }: QueueWatch, countMax: number): readonly Candidate[] {
+    const ready: Candidate[] = [];
+    for (const job of index.candidates()) {
       if (ready.length === countMax) break;
-      if (this.#tried.has(key) || this.#running.has(key) || key === this.#claimingKey) continue;
-      const label = queue.get(this.#keys.labelKey(this.#keys.nameOf(key)))?.text;
-      if (label === undefined || !queue.has(this.#keys.runningKey(label))) ready.push(key);
+      const { name } = job;
+      if (!this.#tried.has(name) && !this.#running.has(name) && name !== this.#claimingName) ready.push(job);
     }
     return ready;
   }
 
-  /** Takes a job and starts it once the gate admits it, unless another worker is faster. */
-  async #start(key: string, queue: FollowedMap, stop: AbortSignal, isAlone: boolean): Promise<"suspect" | null> {
-    const takenKey = this.#keys.takenKey(this.#keys.nameOf(key));
-    const isWanted = (): boolean => !stop.aborted && !queue.ended.aborted && queue.has(key) && !queue.has(takenKey);
+  /** Reads `job`, and the others among which the worker is about to choose. */
+  async #read(job: Candidate, queue: QueueWatch): Promise<void> {
+    this.#claimingName = job.name;
+    try {
+      const next = this.#readyJobs(queue, this.#candidateCount + READ_AHEAD.value);
+      await queue.read([job, ...next.filter(({ facts }) => facts === null)]);
+    } finally {
+      this.#claimingName = null;
+    }
+  }
+
+  /** Takes a job whose facts are known, and starts it once the gate admits it, unless another worker is faster. */
+  async #start(job: Candidate, queue: QueueWatch, isAlone: boolean): Promise<"suspect" | null> {
+    const [{ name }, facts] = [job, job.facts!];
+    const isWanted = (): boolean => !queue.ended.aborted && queue.index.has(job);
     const turn: Turn = { isAlone, wake: () => this.#wake() };
     let claim: Claim | "suspect" | null = null;
     this.#gate.enter(turn);
     try {
       while (isWanted() && !this.#gate.admits(turn)) await new Promise<void>((resolve) => (this.#wake = resolve));
-      this.#claimingKey = key;
-      if (isWanted()) claim = await this.#claim(key, queue, isAlone);
+      this.#claimingName = name;
+      if (isWanted()) claim = await this.#claim(name, facts, isAlone);
     } finally {
-      this.#claimingKey = null;
+      this.#claimingName = null;
       if (claim === null || claim === "suspect") this.#gate.leave(turn);
+    }
+    if (claim === null && !facts.wasRead) {
+      // The claim may have failed for a label that the watch has not shown.
+      job.facts = null;
+      this.#tried.delete(name);
     }
     if (claim === null || claim === "suspect") return claim;
     const runningJob = this.#process(claim);
-    this.#running.set(key, runningJob);
+    this.#running.set(name, runningJob);
     void runningJob.finally(() => {
-      this.#running.delete(key);
+      this.#running.delete(name);
       this.#gate.leave(turn);
       this.#wake();
     });
@@ -258,13 +266,11 @@ export class JobWorker<T> {
   }
 
   /** Returns null if another worker was faster. A suspect may have killed its last worker, and is only taken `isAlone`. */
-  async #claim(key: string, queue: FollowedMap, isAlone: boolean): Promise<Claim | "suspect" | null> {
-    const name = this.#keys.nameOf(key);
-    const [entry, label] = [queue.get(key)!, queue.get(this.#keys.labelKey(name))?.text];
+  async #claim(name: string, facts: JobFacts, isAlone: boolean): Promise<Claim | "suspect" | null> {
+    const { entry, label, isReported: wasReported } = facts;
     const [attemptsKey, reportedKey] = [this.#keys.attemptsKey(name), this.#keys.reportedKey(name)];
     const claimKeys = [this.#keys.takenKey(name), ...this.#runningKeys(label)];
     const { visibilityTimeoutMs: ttlMs, attemptsMax } = this.#options;
-    const wasReported = queue.has(reportedKey);
     const isCleared = isAlone || attemptsMax === 1 || wasReported;
     // The version of this key is the number of attempts so far.
     const isEarly = compare.version(attemptsKey, "<", Math.min(ALONE_SINCE_ATTEMPT, attemptsMax) - 1);
@@ -273,13 +279,14 @@ export class JobWorker<T> {
       ...claimKeys.map((each) => operation.put(each, "", { ephemeral: true, ttlMs })),
       operation.delete(reportedKey),
     ];
-    this.#tried.add(key);
+    this.#tried.add(name);
     const { clock } = await this.#quorate.client.session({ signal: this.#options.signal });
     const [sent, sentMs] = [clock.read(), this.#tools.clock.nowMs()];
     const claiming = this.#quorate.kv
       .transaction()
       .when(
-        compare.modRevision(key, "=", entry.modRevision),
+        compare.modRevision(entry.key, "=", entry.modRevision),
+        ...(label === undefined ? [compare.absent(this.#keys.labelKey(name))] : []),
         ...claimKeys.map((each) => compare.absent(each)),
         // The claim must belong to the same session as the lock of this worker. Otherwise the claim
         // could end before `#lockLost` aborts.

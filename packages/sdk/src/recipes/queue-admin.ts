@@ -1,8 +1,16 @@
 /** What an operator sees of queues, and does to their jobs. */
-import { compare, type Kv, type KvEntry, operation } from "@quorate/kv";
+import {
+  compare,
+  dueDateOf,
+  JobKeys,
+  jobName,
+  type Kv,
+  type KvEntry,
+  operation,
+  QUEUES_PREFIX,
+  type RangeOptions,
+} from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
-import { dueDateOf } from "./job-index.ts";
-import { JobKeys, jobName, QUEUES_PREFIX } from "./job-keys.ts";
 import { dataOfFailure, hasRemovedJob, parseJob, removeJob, removeLabel } from "./stored-job.ts";
 
 export interface QueueCounts {
@@ -76,7 +84,7 @@ function stateOf(mark: string | undefined): ListedJob["state"] {
 }
 
 /** Unlike `scan`, reads each page in the present, so it skips the jobs that have ended meanwhile. */
-export async function* scanPresent(kv: Kv, prefix: string, options: CallOptions): AsyncGenerator<KvEntry> {
+export async function* scanPresent(kv: Kv, prefix: string, options: RangeOptions): AsyncGenerator<KvEntry> {
   for (let after = ""; ;) {
     const page = await kv.range({ prefix }, { ...options, after });
     yield* page.entries;

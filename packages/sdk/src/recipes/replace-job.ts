@@ -7,10 +7,9 @@
  */
 import { QuorateError, sharedInRelease } from "@quorate/base";
 import { limitWait, pause } from "@quorate/client";
-import { compare, type Kv, type Operation, operation } from "@quorate/kv";
+import { compare, type JobKeys, type Kv, type Operation, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import type { JobKeys } from "./job-keys.ts";
 import { hasRemovedJob, removeJob, removeLabel } from "./stored-job.ts";
 import { toolsOf } from "./tools.ts";
 

@@ -1,8 +1,15 @@
 /** Converts between jobs and the values of their keys. */
 import { describeThrown } from "@quorate/base";
-import { compare, KV_LIMITS, type KvEntry, type Operation, operation, type OperationResult } from "@quorate/kv";
+import {
+  compare,
+  type JobKeys,
+  KV_LIMITS,
+  type KvEntry,
+  type Operation,
+  operation,
+  type OperationResult,
+} from "@quorate/kv";
 import type { FailedJob } from "./job.ts";
-import type { JobKeys } from "./job-keys.ts";
 
 /** The failed list keeps this many characters of an error. */
 const ERROR_LENGTH_MAX = 4_000;

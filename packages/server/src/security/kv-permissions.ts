@@ -1,4 +1,12 @@
-import type { Command, Compare, KeyRange, Query, TransactionOperation, WatchRequest } from "@quorate/kv";
+import {
+  type Command,
+  type Compare,
+  JobKeys,
+  type KeyRange,
+  type Query,
+  type TransactionOperation,
+  type WatchRequest,
+} from "@quorate/kv";
 import { ADMIN, type Permission, NO_PERMISSIONS } from "./permission.ts";
 
 /**
@@ -37,6 +45,8 @@ export function kvQueryPermissions(query: Query): readonly Permission[] {
     case "range":
     case "transaction":
       return operationPermissions(query);
+    case "queue":
+      return [rangePermission("read", { kind: "span", ...new JobKeys(query.queue).watchedRange })];
     // The status counts all keys, so it requires the permission to read all of them.
     case "status":
       return [{ role: "read", names: { kind: "prefix", from: "" } }];

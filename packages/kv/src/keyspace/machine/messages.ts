@@ -93,7 +93,7 @@ type OwnCommand = RecordCommand | Append | Unwatched;
 export interface KeyspaceShape {
   command: Command | OwnCommand;
   result: Result;
-  query: Exclude<Query, { readonly kind: "status" }> | PageQuery | TenantsQuery | SelectQuery;
+  query: Exclude<Query, { readonly kind: "status" | "queue" }> | PageQuery | TenantsQuery | SelectQuery;
   answer: Answer | PageAnswer | TenantsAnswer | SelectAnswer;
   watch: WatchRequest;
   event: Event | MovedEvent;
@@ -251,7 +251,7 @@ export function asKvCommand(command: KeyspaceShape["command"]): Command {
 }
 
 function checkQuery(query: Query | PageQuery | TenantsQuery | SelectQuery): KeyspaceShape["query"] {
-  if (query.kind === "status") throw unsupported("status");
+  if (query.kind === "status" || query.kind === "queue") throw unsupported(query.kind);
   if (query.kind === "tenants") return query;
   if (query.kind === "transaction") checkCommand(query);
   else if (query.kind === "select") {

@@ -4,9 +4,12 @@
 const NUMBER_DIGITS = 16;
 
 export const QUEUES_PREFIX = "quorate/queues/";
+const DUE_MARK = "due at ";
+const utf8Decoder = /* @__PURE__ */ new TextDecoder();
 
 /** The keys that store a job queue. All keys of one job end with its name: its padded number. */
 export class JobKeys {
+  readonly queue: string;
   /** Key with the number of the last job. Each new job gets the next number. */
   readonly counter: string;
   /**
@@ -20,6 +23,7 @@ export class JobKeys {
   readonly #prefix: string;
 
   constructor(queue: string) {
+    this.queue = queue;
     this.#prefix = `${QUEUES_PREFIX}${queue}/`;
     this.counter = `${this.#prefix}last`;
     this.jobsPrefix = `${this.#prefix}jobs/`;
@@ -95,4 +99,20 @@ export class JobKeys {
 
 export function jobName(id: number): string {
   return String(id).padStart(NUMBER_DIGITS, "0");
+}
+
+/** Returns the value of `takenKey` for a job that must not start before a date. */
+export function dueMark(dateMs: number): string {
+  return `${DUE_MARK}${dateMs}`;
+}
+
+/** The reverse of `dueMark`; null for any other value. */
+export function dueDateOf(mark: string): number | null {
+  if (!mark.startsWith(DUE_MARK)) return null;
+  return Math.max(0, Number(mark.slice(DUE_MARK.length)) || 0);
+}
+
+/** Like `dueDateOf`, and does not throw for bytes that another program has put there. */
+export function dueDateIn(value: Uint8Array): number | null {
+  return dueDateOf(utf8Decoder.decode(value));
 }
