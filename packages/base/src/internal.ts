@@ -170,7 +170,8 @@ export { asWrite, idempotencyKeyIn, refuseIdempotencyKey } from "./idempotency-o
 export { isFirstWarning, warn } from "./warn.ts";
 export { xxh32 } from "./xxh32.ts";
 export { PrefixIndex } from "./prefix-index.ts";
-export { FairQueue } from "./overload/fair-queue.ts";
+export { FairQueue, type FairQueueEntry } from "./overload/fair-queue.ts";
+export { ExpiryQueue } from "./sorted/expiry-queue.ts";
 export type { QueuedRequestId } from "./overload/queued-request.ts";
 export { RecentMax } from "./overload/recent-max.ts";
 export { type Usage, UsageMeter } from "./overload/usage-meter.ts";

@@ -59,19 +59,20 @@ test("each item leaves once, in the order of its key", () => {
   const check = (steps) => {
     const { time, queue } = createQueue();
     let expected = [];
+    const entries = [];
     for (const item of steps) {
       time.nowMs += item.pauseMs;
       let left;
       if (item.action === "add") {
-        queue.add(item.key, item);
+        entries.push(queue.add(item.key, item));
         expected.push(item);
       } else if (item.action === "addFirst") {
-        queue.addFirst(item.key, item);
+        entries.push(queue.addFirst(item.key, item));
         expected.unshift(item);
       } else if (item.action === "remove") {
-        const matches = ({ cost }) => cost <= item.cost;
-        left = queue.remove(item.key, matches);
-        assert.equal(left, expected.filter(({ key }) => key === item.key).find(matches));
+        const entry = entries[item.pauseMs % entries.length];
+        left = entry?.item;
+        if (entry !== undefined) assert.equal(queue.remove(entry), expected.includes(left));
       } else if (expected.length > 0) {
         left = queue.take();
         assert.equal(
@@ -93,10 +94,10 @@ test("each item leaves once, in the order of its key", () => {
 test("with three times as many callers as can be served, those that are served have time left", () => {
   const { time, queue } = createQueue();
   const timeoutMs = 5_000;
-  const waits = [];
+  const [waits, entries] = [[], new Map()];
   for (; time.nowMs < 30_000; time.nowMs += 10) {
-    queue.add(time.nowMs, { startedMs: time.nowMs, cost: 1 });
-    queue.remove(time.nowMs - timeoutMs, () => true);
+    entries.set(time.nowMs, queue.add(time.nowMs, { startedMs: time.nowMs, cost: 1 }));
+    if (time.nowMs >= timeoutMs) queue.remove(entries.get(time.nowMs - timeoutMs));
     if (time.nowMs % 30 === 0) waits.push(time.nowMs - queue.take().startedMs);
   }
   const late = waits.slice(waits.length / 2);
@@ -106,9 +107,9 @@ test("with three times as many callers as can be served, those that are served h
 test("an impatient caller does not let newcomers overtake", () => {
   const { time, queue, add, take } = createQueue();
   add("first", 1, 1);
-  add("impatient", 1, 1);
+  const impatient = queue.add("impatient", { key: "impatient", cost: 1 });
   time.nowMs += 100;
-  queue.remove("impatient", () => true);
+  queue.remove(impatient);
   add("second", 1, 1);
   assert.deepEqual(take(2), ["first", "second"]);
 });

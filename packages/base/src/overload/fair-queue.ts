@@ -19,18 +19,25 @@ const CROWDED_MS = 1_000;
 const SPARSE_COST_MAX = 1 / 8;
 const SPARSE_ITEMS_MAX = 4;
 
-interface Entry<T> {
+/** The place of an item, by which `remove` finds it in constant time. */
+export interface FairQueueEntry<K, T> {
+  readonly key: K;
   readonly item: T;
+}
+
+interface Entry<K, T> extends FairQueueEntry<K, T> {
   readonly addedMs: number;
-  next: Entry<T> | null;
+  isQueued: boolean;
+  previous: Entry<K, T> | null;
+  next: Entry<K, T> | null;
 }
 
 /** The flows form a ring. */
 class Flow<K, T> {
   readonly key: K;
   /** A linked list, because `shift` copies a long array. */
-  first: Entry<T>;
-  last: Entry<T>;
+  first: Entry<K, T>;
+  last: Entry<K, T>;
   credit = 1;
   /** How many more of its items may go out of turn. */
   sparseCount = SPARSE_ITEMS_MAX;
@@ -39,7 +46,7 @@ class Flow<K, T> {
   next: Flow<K, T> = this;
   previous: Flow<K, T> = this;
 
-  constructor(key: K, entry: Entry<T>) {
+  constructor(key: K, entry: Entry<K, T>) {
     this.key = key;
     this.first = entry;
     this.last = entry;
@@ -88,23 +95,28 @@ export class FairQueue<K, T> {
     return this.#flows.has(key);
   }
 
-  add(key: K, item: T): void {
-    const entry = { item, addedMs: this.#nowMs(), next: null };
+  add(key: K, item: T): FairQueueEntry<K, T> {
     const flow = this.#flows.get(key);
+    const previous = flow?.last ?? null;
+    const entry: Entry<K, T> = { key, item, addedMs: this.#nowMs(), isQueued: true, previous, next: null };
     if (flow === undefined) this.#addFlow(key, entry);
     else {
       flow.last.next = entry;
       flow.last = entry;
     }
     this.#size += 1;
+    return entry;
   }
 
   /** Puts an item back at the front of its flow. */
-  addFirst(key: K, item: T): void {
+  addFirst(key: K, item: T): FairQueueEntry<K, T> {
     const flow = this.#flows.get(key);
     if (flow === undefined) return this.add(key, item);
-    flow.first = { item, addedMs: this.#nowMs(), next: flow.first };
+    const entry: Entry<K, T> = { key, item, addedMs: this.#nowMs(), isQueued: true, previous: null, next: flow.first };
+    flow.first.previous = entry;
+    flow.first = entry;
     this.#size += 1;
+    return entry;
   }
 
   /** Removes the next item. The queue must not be empty. */
@@ -129,28 +141,25 @@ export class FairQueue<K, T> {
         flow.credit -= cost;
         this.#headStart = Math.min(1, this.#headStart + cost);
         flow.servedMs = this.#nowMs();
-        return this.#removeEntry(flow, null, flow.servedMs);
+        return this.#removeEntry(flow, flow.first, flow.servedMs);
       }
       flow.credit += 1;
     }
     return undefined;
   }
 
-  /** Removes the first item of `key` that matches, because its caller has given up. */
-  remove(key: K, matches: (item: T) => boolean): T | undefined {
-    const flow = this.#flows.get(key);
-    if (flow === undefined) return undefined;
-    let before: Entry<T> | null = null;
-    for (let entry = flow.first; !matches(entry.item); entry = entry.next) {
-      if (entry.next === null) return undefined;
-      before = entry;
-    }
+  /** Removes an item of this queue, because its caller has given up. Returns false if it has already left. */
+  remove(place: FairQueueEntry<K, T>): boolean {
+    const entry = place as Entry<K, T>;
+    if (!entry.isQueued) return false;
+    const flow = this.#flows.get(entry.key)!;
     const nowMs = this.#nowMs();
     if (nowMs - flow.servedMs > CROWDED_MS) this.#crowdedToMs = nowMs + CROWDED_MS;
-    return this.#removeEntry(flow, before, nowMs);
+    this.#removeEntry(flow, entry, nowMs);
+    return true;
   }
 
-  #addFlow(key: K, entry: Entry<T>): void {
+  #addFlow(key: K, entry: Entry<K, T>): void {
     const flow = new Flow(key, entry);
     this.#flows.set(key, flow);
     if (this.#current !== null) {
@@ -176,16 +185,19 @@ export class FairQueue<K, T> {
     return true;
   }
 
-  /** Removes the entry after `before`; the first one if that is null. */
-  #removeEntry(flow: Flow<K, T>, before: Entry<T> | null, nowMs: number): T {
-    const { item, addedMs, next } = before === null ? flow.first : before.next!;
+  #removeEntry(flow: Flow<K, T>, entry: Entry<K, T>, nowMs: number): T {
+    const { item, addedMs, previous, next } = entry;
     this.#size -= 1;
     this.#waits.add(nowMs - addedMs, nowMs);
-    if (before !== null) {
-      before.next = next;
-      if (next === null) flow.last = before;
-    } else if (next !== null) flow.first = next;
-    else this.#removeFlow(flow);
+    // Its owner may keep the entry, which must not keep its neighbours in memory.
+    entry.isQueued = false;
+    entry.previous = null;
+    entry.next = null;
+    if (previous !== null) previous.next = next;
+    else if (next !== null) flow.first = next;
+    if (next !== null) next.previous = previous;
+    else if (previous !== null) flow.last = previous;
+    if (previous === null && next === null) this.#removeFlow(flow);
     return item;
   }
 

@@ -1,4 +1,4 @@
-import { FairQueue } from "@quorate/base";
+import { FairQueue, type FairQueueEntry } from "@quorate/base";
 import { Backlog } from "./backlog.ts";
 import { Shedding } from "./shedding.ts";
 
@@ -23,7 +23,7 @@ export class NewWork<R> {
   sentMs = 0;
   /** When such a call last left without giving way, or with no other call waiting. */
   flowedMs: number = -Infinity;
-  readonly #deferred: FairQueue<null, R>;
+  readonly #deferred: FairQueue<unknown, R>;
   readonly #backlog = new Backlog();
   readonly #defaultTimeoutMs: number;
   #overloadEndMs = -Infinity;
@@ -52,12 +52,11 @@ export class NewWork<R> {
     return true;
   }
 
-  /** Returns whether `request` must give way, and then keeps it. */
-  defer(request: R, nowMs: number): boolean {
-    if (this.#deferred.size === 0 && nowMs >= this.#overloadEndMs) return false;
+  /** Keeps `request` if it must give way, and returns null otherwise. */
+  defer(request: R, nowMs: number): FairQueueEntry<unknown, R> | null {
+    if (this.#deferred.size === 0 && nowMs >= this.#overloadEndMs) return null;
     this.#backlog.add(nowMs);
-    this.#deferred.add(null, request);
-    return true;
+    return this.#deferred.add(null, request);
   }
 
   take(nowMs: number): R | undefined {
@@ -66,8 +65,8 @@ export class NewWork<R> {
     return this.#deferred.take();
   }
 
-  remove(request: R): void {
-    this.#deferred.remove(null, (other) => other === request);
+  remove(entry: FairQueueEntry<unknown, R>): void {
+    this.#deferred.remove(entry);
     this.#backlog.remove();
   }
 }

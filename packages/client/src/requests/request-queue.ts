@@ -13,7 +13,15 @@
  * Invariant: the requests of one origin leave in the order of their arrival, and so do all without an origin. Only a call
  * that gives way can be overtaken.
  */
-import { type Clock, FairQueue, type Ticket, type TicketEnd, TimedWindow, type WindowSettings } from "@quorate/base";
+import {
+  type Clock,
+  FairQueue,
+  type FairQueueEntry,
+  type Ticket,
+  type TicketEnd,
+  TimedWindow,
+  type WindowSettings,
+} from "@quorate/base";
 import { Backlog } from "./backlog.ts";
 import { NewWork } from "./new-work.ts";
 import type { Origin } from "./origin.ts";
@@ -60,6 +68,8 @@ export interface Place<R extends Queued<R>> {
   readonly flow: Flow;
   /** Where it waits: in its flow, at the front of that after a refusal, or in `NewWork`. */
   waits: "in-turn" | "again" | "deferred" | null;
+  /** Its entry in the queue in which it waits. */
+  entry: FairQueueEntry<unknown, R> | null;
   /** Whether a copy was refused or lost, or had to wait for a connection. */
   isRepeated: boolean;
   ticket: Ticket | null;
@@ -126,7 +136,7 @@ export class RequestQueue<R extends Queued<R>> {
   join(request: R): boolean {
     const flow = request.origin === undefined ? this.#plainFlow : this.#findFlow(request.origin.key);
     flow.openCount += 1;
-    request.place = { queue: this, flow, waits: null, isRepeated: false, ticket: null, flowTicket: null };
+    request.place = { queue: this, flow, waits: null, entry: null, isRepeated: false, ticket: null, flowTicket: null };
     const mayPass = this.size === 0 && this.#window.hasRoom() && (flow.window === null || flow.window.hasRoom());
     if (request.work === "begins") this.#newWork.timeoutMs = request.timeoutMs;
     if (mayPass) {
@@ -144,7 +154,7 @@ export class RequestQueue<R extends Queued<R>> {
     const isMoving = nowMs - this.#answeredMs < timeoutMs / 2;
     if (isMoving) this.#predictWait(request, nowMs);
     this.#countAsWaiting(request, "in-turn", nowMs);
-    this.#waiting.add(place!.flow, request);
+    place!.entry = this.#waiting.add(place!.flow, request);
   }
 
   #predictWait(request: R, nowMs: number): void {
@@ -162,7 +172,7 @@ export class RequestQueue<R extends Queued<R>> {
   /** Lets a request that was sent wait again, before the others of its origin. */
   addFirst(request: R): void {
     this.#countAsWaiting(request, "again", this.#clock.nowMs());
-    this.#waiting.addFirst(request.place!.flow, request);
+    request.place!.entry = this.#waiting.addFirst(request.place!.flow, request);
   }
 
   #countAsWaiting(request: R, waits: "in-turn" | "again", nowMs: number): void {
@@ -202,7 +212,8 @@ export class RequestQueue<R extends Queued<R>> {
       const place = request.place!;
       place.flow.backlog!.take(nowMs);
       this.#countInFlow(request, -1);
-      if (request.work !== "begins" || place.waits === "again" || !this.#newWork.defer(request, nowMs)) return request;
+      place.entry = request.work === "begins" && place.waits !== "again" ? this.#newWork.defer(request, nowMs) : null;
+      if (place.entry === null) return request;
       place.waits = "deferred";
     }
   }
@@ -279,9 +290,9 @@ export class RequestQueue<R extends Queued<R>> {
     const { flow, waits, isRepeated } = place;
     const answer = isRepeated ? "repeated" : "answered";
     this.returnTickets(place, isAnswered ? answer : "abandoned");
-    if (waits === "deferred") this.#newWork.remove(request);
+    if (waits === "deferred") this.#newWork.remove(place.entry!);
     else if (waits !== null) {
-      this.#waiting.remove(flow, (other) => other === request);
+      this.#waiting.remove(place.entry as FairQueueEntry<Flow, R>);
       flow.backlog!.remove();
       this.#countInFlow(request, -1);
     }

@@ -36,6 +36,7 @@ import { FINAL_CODES } from "../retry/final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
 import { CallOrder } from "./call-order.ts";
 import { CongestionWindow } from "./congestion-window.ts";
+import { Deadlines } from "./deadlines.ts";
 import { judgeRefusal } from "./judge-refusal.ts";
 import { type OptionsWithOrigin, ORIGIN } from "./origin.ts";
 import { RecentBytes, reduceBytes } from "./recent-bytes.ts";
@@ -129,7 +130,7 @@ export class Requests implements RequestOwner {
   readonly #keptPlaces = new Set<() => void>();
   #isClosed = false;
   /** One timer serves all requests. */
-  #nextDeadlineMs = Infinity;
+  readonly #deadlines = new Deadlines(this.#unfinished);
   #seenRevision = 0;
 
   constructor(options: RequestsOptions) {
@@ -216,8 +217,8 @@ export class Requests implements RequestOwner {
    * method must run again; Infinity if no run is planned.
    */
   advance(nowMs: number): number {
-    if (nowMs >= this.#nextDeadlineMs) this.#expire(nowMs);
-    let nextMs = this.#nextDeadlineMs;
+    if (nowMs >= this.#deadlines.nextMs) this.#expire(nowMs);
+    let nextMs = this.#deadlines.nextMs;
     let isRetryHeld = false;
     for (const request of this.#pending.values()) {
       // An earlier request of this loop may have ended a session, and with it this one.
@@ -403,10 +404,7 @@ export class Requests implements RequestOwner {
     this.#lastSerial += 1;
     request.serial = this.#lastSerial;
     this.#unfinished.set(request.serial, request);
-    if (request.deadlineMs < this.#nextDeadlineMs) {
-      this.#nextDeadlineMs = request.deadlineMs;
-      this.#options.wakeAt(request.deadlineMs);
-    }
+    if (this.#deadlines.add(request)) this.#options.wakeAt(request.deadlineMs);
   }
 
   // ── sending ──
@@ -679,17 +677,15 @@ export class Requests implements RequestOwner {
   }
 
   #expire(nowMs: number): void {
-    let nextMs = Infinity;
-    for (const request of this.#unfinished.values()) {
-      if (request.deadlineMs <= nowMs) {
-        const isCrowdedOut = request.place?.queue.noteExpiry(request, nowMs) === true;
-        if (!isCrowdedOut) this.#abandon(request, "DEADLINE", `had no answer within ${request.timeoutMs} ms`);
-        else if (request.work === "ends") request.deadlineMs = nowMs + request.timeoutMs;
-        else this.#finish(request, overloadError(request, this.group), null);
+    for (const request of this.#deadlines.takeDue(nowMs)) {
+      const isCrowdedOut = request.place?.queue.noteExpiry(request, nowMs) === true;
+      if (!isCrowdedOut) this.#abandon(request, "DEADLINE", `had no answer within ${request.timeoutMs} ms`);
+      else if (request.work !== "ends") this.#finish(request, overloadError(request, this.group), null);
+      else {
+        request.deadlineMs = nowMs + request.timeoutMs;
+        this.#deadlines.postpone(request);
       }
-      if (request.deadlineMs > nowMs) nextMs = Math.min(nextMs, request.deadlineMs);
     }
-    this.#nextDeadlineMs = nextMs;
   }
 
   /**

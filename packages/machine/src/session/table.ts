@@ -1,6 +1,6 @@
+import { ExpiryQueue } from "@quorate/base";
 import type { Settlement } from "../contract/composite.ts";
 import type { SettleResult } from "./command.ts";
-import { ExpiryQueue } from "./expiry.ts";
 import type { SessionLimits } from "./limits.ts";
 import { SessionRequests } from "./requests.ts";
 

@@ -21,6 +21,7 @@ function pending(number: number, bytes: number = 1): PendingRequest {
     isSettled: false,
     isUrgent: false,
     applyMs: 0,
+    heldEntry: null,
   };
 }
 

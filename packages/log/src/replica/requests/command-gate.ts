@@ -89,14 +89,15 @@ export class CommandGate {
     const isSurplus = pending.isUrgent && !this.#takesLane(session, pending.machine, pending.command);
     if (isSurplus) pending.isUrgent = false;
     if (pending.isUrgent || (this.heldCount === 0 && this.#hasRoom())) return this.#pass(pending);
-    this.#held.add(isSurplus ? -1 - session : (lane ?? session), pending);
+    pending.heldEntry = this.#held.add(isSurplus ? -1 - session : (lane ?? session), pending);
     this.heldCount += 1;
     this.heldBytes += pending.command.length;
   }
 
   /** Removes a command if it is held in the flow of its session. Those of a lane stay, because others build on them. */
   drop(pending: PendingRequest): boolean {
-    if (this.#held.remove(pending.request.session, (other) => other === pending) === undefined) return false;
+    const { heldEntry, request } = pending;
+    if (heldEntry?.key !== request.session || !this.#held.remove(heldEntry)) return false;
     this.heldCount -= 1;
     this.heldBytes -= pending.command.length;
     return true;

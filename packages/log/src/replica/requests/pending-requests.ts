@@ -1,4 +1,4 @@
-import { IdMap, type QuorateError, type RequestId } from "@quorate/base";
+import { type FairQueueEntry, IdMap, type QuorateError, type RequestId } from "@quorate/base";
 import { type BatchCommand, isUrgent, type Reply, type Settlement, settlementError } from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import type { CallbackQueue } from "../context/callback-queue.ts";
@@ -27,6 +27,8 @@ export interface PendingRequest extends BatchCommand {
   isUrgent: boolean;
   /** The time that applying it is expected to take. Set by `CommandGate`. */
   applyMs: number;
+  /** Null unless `CommandGate` has held it. */
+  heldEntry: FairQueueEntry<number | string, PendingRequest> | null;
 }
 
 /** The pending requests of one session. There is at least one. */
@@ -113,6 +115,7 @@ export class PendingRequests {
       isSettled: false,
       isUrgent: isUrgent(machine, command),
       applyMs: 0,
+      heldEntry: null,
     };
     if (pendingOfSession === undefined) {
       pendingOfSession = new PendingOfSession();

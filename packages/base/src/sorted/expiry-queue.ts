@@ -1,69 +1,69 @@
-import { Knob } from "@quorate/base";
+import { Knob } from "../knobs.ts";
 
 /**
- * A heap with fewer entries than this is never rebuilt. Entries of ended sessions may stay in it,
+ * A heap with fewer entries than this is never rebuilt. Entries of ended items may stay in it,
  * because they cost little.
  */
 const REBUILD_ENTRIES_MIN = new Knob("sessions.rebuildEntriesMin", 64);
 
 /**
- * The expiry times of all sessions, in a binary heap that is updated lazily.
+ * The expiry times of numbered items, such as sessions or requests, in a binary heap that is updated lazily.
  *
- * A renewal moves the expiry of its session to a later time, but does not change the heap. When an
+ * A renewal moves the expiry of its item to a later time, but does not change the heap. When an
  * entry reaches the top of the heap with an outdated time, it is put back with the present expiry
  * time. So renewals cost nothing here, and the earliest expiry is still exact.
  */
 export class ExpiryQueue {
   #entries: ExpiryEntry[] = [];
-  readonly #expiresAtMs: (session: number) => number;
+  readonly #expiresAtMs: (id: number) => number;
 
-  /** @param expiresAtMs - returns the present expiry time of a session; −1 if it has ended. */
-  constructor(expiresAtMs: (session: number) => number) {
+  /** @param expiresAtMs - returns the present expiry time of an item; −1 if it has ended. */
+  constructor(expiresAtMs: (id: number) => number) {
     this.#expiresAtMs = expiresAtMs;
   }
 
-  add(session: number, atMs: number): void {
-    this.#push({ session, atMs });
+  add(id: number, atMs: number): void {
+    this.#push({ id, atMs });
   }
 
-  /** Number of entries, including those of ended sessions that are not removed yet. */
+  /** Number of entries, including those of ended items that are not removed yet. */
   get size(): number {
     return this.#entries.length;
   }
 
-  /** Returns the earliest expiry time; Infinity if there is no session. */
+  /** Returns the earliest expiry time; Infinity if there is no item. */
   earliestMs(): number {
     for (;;) {
       const top = this.#entries[0];
       if (top === undefined) return Infinity;
-      const atMs = this.#expiresAtMs(top.session);
+      const atMs = this.#expiresAtMs(top.id);
       if (atMs === top.atMs) return atMs;
       this.#pop();
-      if (atMs >= 0) this.#push({ session: top.session, atMs });
+      if (atMs >= 0) this.#push({ id: top.id, atMs });
     }
   }
 
   /**
-   * Removes the sessions that expire at `nowMs` or before, and returns their ids in ascending
+   * Removes the items that expire at `nowMs` or before, and returns their ids in ascending
    * order.
    */
   removeExpired(nowMs: number): number[] {
     const expired: number[] = [];
-    while (this.earliestMs() <= nowMs) expired.push(this.#pop().session);
+    while (this.earliestMs() <= nowMs) expired.push(this.#pop().id);
     return expired.sort((a, b) => a - b);
   }
 
   /**
-   * Rebuilds the heap without the entries of ended sessions, once they are at least half of all
+   * Rebuilds the heap without the entries of ended items, once they are at least half of all
    * entries.
    */
-  rebuildIfSparse(sessionCount: number): void {
-    if (this.#entries.length < REBUILD_ENTRIES_MIN.value || this.#entries.length < 2 * sessionCount) return;
+  rebuildIfSparse(itemCount: number): void {
+    if (this.#entries.length < REBUILD_ENTRIES_MIN.value || this.#entries.length < 2 * itemCount) return;
     const old = this.#entries;
     this.#entries = [];
-    for (const { session } of old) {
-      const atMs = this.#expiresAtMs(session);
-      if (atMs >= 0) this.#push({ session, atMs });
+    for (const { id } of old) {
+      const atMs = this.#expiresAtMs(id);
+      if (atMs >= 0) this.#push({ id, atMs });
     }
   }
 
@@ -101,6 +101,6 @@ export class ExpiryQueue {
 }
 
 interface ExpiryEntry {
-  readonly session: number;
+  readonly id: number;
   readonly atMs: number;
 }

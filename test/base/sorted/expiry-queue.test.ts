@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ExpiryQueue } from "@quorate/base";
 import fc from "fast-check";
-import { ExpiryQueue } from "../../../packages/machine/src/session/expiry.ts";
 
 type Operation =
   readonly ["add", number] | readonly ["renew", number, number] | readonly ["end", number] | readonly ["take", number];
