@@ -123,8 +123,14 @@ class CallerQueue {
   readonly #quorate: Quorate;
   readonly #grants: RateGrants;
   readonly #onEmpty: () => void;
-  /** In the order of their arrival. */
-  readonly #callers = new Set<Caller>();
+  /** With their serial numbers, in the order of their arrival. */
+  readonly #callers = new Map<Caller, number>();
+  /** Those that do not wait for a grant. */
+  readonly #impatient = new Set<Caller>();
+  #lastSerial = 0;
+  /** The present round answers the callers up to this serial number, of which `#askingCount` are left. */
+  #askingTo = 0;
+  #askingCount = 0;
   /** Aborts when a caller needs an answer at once, or when no caller is left; null before the first. */
   #round: AbortController | null = null;
 
@@ -135,13 +141,14 @@ class CallerQueue {
   }
 
   add(caller: Caller): void {
-    this.#callers.add(caller);
+    this.#callers.set(caller, ++this.#lastSerial);
+    if (!caller.waits) this.#impatient.add(caller);
     if (this.#round === null) void this.#serve();
     else if (!caller.waits) this.#round.abort();
   }
 
   remove(caller: Caller): void {
-    this.#callers.delete(caller);
+    this.#forget(caller);
     if (this.#callers.size === 0) this.#round?.abort();
   }
 
@@ -150,16 +157,16 @@ class CallerQueue {
     while (this.#callers.size > 0) {
       const { signal } = (this.#round = new AbortController());
       // A caller that arrives later must not be refused by a count that was made before.
-      const asking = [...this.#callers];
-      const unanswered = (): Caller[] => asking.filter((caller) => this.#callers.has(caller));
+      this.#askingTo = this.#lastSerial;
+      this.#askingCount = this.#callers.size;
       try {
-        const refusedAt = await this.#answer(unanswered);
-        if (unanswered().length > 0 && !signal.aborted) await this.#grants.waitForExpiry(refusedAt, signal);
+        const refusedAt = await this.#answer();
+        if (this.#askingCount > 0 && !signal.aborted) await this.#grants.waitForExpiry(refusedAt, signal);
       } catch (error) {
-        for (const caller of unanswered()) if (!caller.waits) this.#fail(caller, error);
-        if (unanswered().length === 0) continue;
+        for (const caller of this.#takeAsking(this.#impatient)) caller.reject(error);
+        if (this.#askingCount === 0) continue;
         await pauseAfter(error, signal, toolsOf(this.#quorate)).catch(() => {
-          for (const caller of unanswered()) this.#fail(caller, error);
+          for (const caller of this.#takeAsking(this.#callers.keys())) caller.reject(error);
         });
       }
     }
@@ -167,18 +174,31 @@ class CallerQueue {
   }
 
   /** Answers all callers but those that must wait. Returns the revision at which they were refused. */
-  async #answer(unanswered: () => readonly Caller[]): Promise<number> {
-    const { granted, revision } = await this.#grants.take(() => unanswered().length);
-    for (const [index, caller] of unanswered().entries()) {
-      if (index >= granted && caller.waits) continue;
-      this.#callers.delete(caller);
-      caller.resolve(index < granted);
-    }
+  async #answer(): Promise<number> {
+    const { granted, revision } = await this.#grants.take(() => this.#askingCount);
+    for (const caller of this.#takeAsking(this.#callers.keys(), granted)) caller.resolve(true);
+    for (const caller of this.#takeAsking(this.#impatient)) caller.resolve(false);
     return revision;
   }
 
-  #fail(caller: Caller, error: unknown): void {
+  /** Removes the first of `callers` that belong to the present round, and returns them. */
+  #takeAsking(callers: Iterable<Caller>, countMax: number = Infinity): readonly Caller[] {
+    const taken: Caller[] = [];
+    for (const caller of callers) {
+      if (taken.length === countMax || !this.#isAsking(caller)) break;
+      this.#forget(caller);
+      taken.push(caller);
+    }
+    return taken;
+  }
+
+  #isAsking(caller: Caller): boolean {
+    return (this.#callers.get(caller) ?? Infinity) <= this.#askingTo;
+  }
+
+  #forget(caller: Caller): void {
+    if (this.#isAsking(caller)) this.#askingCount -= 1;
     this.#callers.delete(caller);
-    caller.reject(error);
+    this.#impatient.delete(caller);
   }
 }

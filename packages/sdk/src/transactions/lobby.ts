@@ -1,4 +1,4 @@
-import { Knob } from "@quorate/base";
+import { createSortedMap, Knob, type SortedMap } from "@quorate/base";
 import { type Claimant, isOlder, type MachineAccess } from "@quorate/machine";
 import { isOneKey } from "@quorate/ranges";
 
@@ -7,41 +7,57 @@ const ASKERS_MAX = new Knob("transactions.askersMax", 16);
 
 interface Member {
   readonly claimant: Claimant;
-  readonly lines: readonly Member[][];
+  /** Orders members whose claimants are equal. */
+  readonly serial: number;
+  readonly lines: readonly Line[];
   readonly admit: () => void;
 }
+
+/** The members that want one span, the oldest first. */
+type Line = SortedMap<Member, true>;
 
 /**
  * Lets only the oldest of a connection's transactions on a key queue at its leader. Each that queues there repeats its
  * request, and thousands of these would leave no time for the commits.
  */
 export class Lobby {
-  /** By span, the oldest first. */
-  readonly #lines = new Map<string, Member[]>();
+  /** By span. */
+  readonly #lines = new Map<string, Line>();
+  #lastSerial = 0;
 
   /** `leave` must be called once, whether the transaction was admitted or not. */
   enter(claimant: Claimant, accesses: readonly MachineAccess[]): { admitted: Promise<void>; leave: () => void } {
     // Transactions that only read the same key do not compete.
     const contested = accesses.filter(({ span, writes }) => writes || !isOneKey(span));
     const names = [...new Set(contested.map(({ machine, span }) => `${machine} ${span.from}`))];
-    for (const name of names) if (!this.#lines.has(name)) this.#lines.set(name, []);
+    for (const name of names) if (!this.#lines.has(name)) this.#lines.set(name, createSortedMap(compareMembers));
     const lines = names.map((name) => this.#lines.get(name)!);
     let member: Member;
     const admitted = new Promise<void>((admit) => {
-      member = { claimant, lines, admit };
-      for (const line of lines)
-        line.splice(line.findLastIndex((each) => isOlder(each.claimant, claimant)) + 1, 0, member);
+      member = { claimant, serial: ++this.#lastSerial, lines, admit };
+      for (const line of lines) line.set(member, true);
       admitIfEarly(member);
     });
     const leave = (): void => {
-      for (const line of lines) line.splice(line.indexOf(member), 1);
-      for (const line of lines) if (line.length >= ASKERS_MAX.value) admitIfEarly(line[ASKERS_MAX.value - 1]!);
-      for (const name of names) if (this.#lines.get(name)!.length === 0) this.#lines.delete(name);
+      for (const line of lines) line.delete(member);
+      for (const line of lines) if (line.size >= ASKERS_MAX.value) admitIfEarly(listAskers(line).at(-1)!);
+      for (const name of names) if (this.#lines.get(name)!.size === 0) this.#lines.delete(name);
     };
     return { admitted, leave };
   }
 }
 
 function admitIfEarly(member: Member): void {
-  if (member.lines.every((line) => line.lastIndexOf(member, ASKERS_MAX.value - 1) >= 0)) member.admit();
+  if (member.lines.every((line) => line.size <= ASKERS_MAX.value || listAskers(line).includes(member))) member.admit();
+}
+
+function listAskers(line: Line): readonly Member[] {
+  const askers: Member[] = [];
+  for (const member of line.keys()) if (askers.push(member) === ASKERS_MAX.value) break;
+  return askers;
+}
+
+function compareMembers(one: Member, other: Member): number {
+  if (isOlder(one.claimant, other.claimant)) return -1;
+  return isOlder(other.claimant, one.claimant) ? 1 : other.serial - one.serial;
 }
