@@ -1,10 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLIENT_LIMITS } from "@quorate/client";
-import { endpointOf, NO_BYTES, scriptedClient, track } from "./scripted-nodes.ts";
+import { endpointOf, NO_BYTES, scriptedClient, type ScriptedConnection, track } from "./scripted-nodes.ts";
 
 const [OWN, OTHER] = [0xa, 0xb];
+const RESTORED_REVISION = 1.8e15;
 const [TUNNEL, REPORTED] = [1, 2];
+
+/** The nodes are of 0.8.0, which lacks the record of raises. Each cluster but the client's own was restored. */
+function answerRequests(connection: ScriptedConnection, clusterId: number): void {
+  const revision = clusterId === OWN ? 1 : RESTORED_REVISION;
+  for (const frame of connection.sent("read")) connection.reply(frame, Uint8Array.of(clusterId), revision);
+  for (const frame of connection.sent("node-request")) connection.refuse(frame, "BAD_COMMAND");
+}
 
 /** The client's tunnel has broken. Each connection reaches the cluster that `clusters` has for its address, or is refused. */
 async function breakTunnel() {
@@ -20,8 +28,7 @@ async function breakTunnel() {
       for (const connection of nodes.connections.filter(({ isClosed }) => !isClosed)) {
         const clusterId = clusters.get(connection.node);
         if (clusterId === undefined) connection.end();
-        else if (seen.has(connection))
-          for (const frame of connection.sent("read")) connection.reply(frame, Uint8Array.of(clusterId));
+        else if (seen.has(connection)) answerRequests(connection, clusterId);
         else {
           seen.add(connection);
           connection.answersPings = true;
@@ -50,7 +57,7 @@ for (const { what, clusterId } of [
   { what: "it has first met at a reported address", clusterId: OTHER },
   { what: "differs from the one at a reported address", clusterId: 0xc },
 ]) {
-  test(`at its endpoint, a client accepts a new cluster that ${what}`, async () => {
+  test(`at its endpoint, a client accepts a restored cluster that ${what}`, async () => {
     const { clusters, read } = await breakTunnel();
     await read();
     clusters.set(TUNNEL, clusterId);

@@ -27,7 +27,13 @@ export function scriptedEndpoints(configured = [1, 2, 3], { group = 1, ...choice
     nodes,
     clock,
     link,
-    ...createGroupLinks(group, { ...options, endpoints, LeaderFinder: group === 1 ? LeaderSearch : ReportedLeader }),
+    ...createGroupLinks(group, {
+      ...options,
+      endpoints,
+      seenRevision: () => 0,
+      wakeAt: ignore,
+      LeaderFinder: group === 1 ? LeaderSearch : ReportedLeader,
+    }),
     /** Without `leaders`, the node has not reported them yet. */
     open(node: number, leaders?: Record<number, number>) {
       link(node).dial();

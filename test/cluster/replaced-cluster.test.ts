@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { raiseTokens } from "./replace-cluster.ts";
 import { startCluster } from "./virtual-cluster.ts";
 
 const LIMIT = { timeoutMs: 20_000 };
@@ -24,6 +25,7 @@ async function startReplaced(t: Parameters<typeof startCluster>[0], prepare: "lo
   const other = cluster.connect({ sessionTtlMs: 60_000 });
   assert.equal((await other.client.session()).id, session.id);
   await other.kv.put("other", "1");
+  await raiseTokens(cluster);
   old.process.resume();
   return { world, old, other, session, held, call };
 }
@@ -53,7 +55,7 @@ test("a client of a replaced cluster loses its locks, and neither renews nor clo
   assert.equal(await other.client.session(), session);
 });
 
-test("a client that has connected before the new cluster was formed never uses an id of its sessions again", async (t) => {
+test("a client that has connected before the new cluster was formed sends it no call before its tokens are raised", async (t) => {
   const cluster = await startCluster(t, { nodes: 2 });
   const { world, nodes } = cluster;
   await world.sleep(1_000);
@@ -66,11 +68,13 @@ test("a client that has connected before the new cluster was formed never uses a
     const calls = world.record(
       (packet) => packet.kind === "request" && packet.from === client && packet.frame.kind === "call",
     );
-    const writing = client.kv.put("key", "", LIMIT);
+    const refused = assert.rejects(client.kv.put("key", "", LIMIT), { code: "WRONG_CLUSTER", outcome: "not-applied" });
     await world.sleep(1_000);
+    await Promise.all([starting, nodes[1]!.start(), refused]);
     assert.deepEqual(calls.packets, []);
     calls.end();
-    await Promise.all([starting, nodes[1]!.start(), writing]);
+    await raiseTokens(cluster);
+    await client.kv.put("key", "");
     ids.add((await client.client.session()).id);
   }
   assert.equal(ids.size, 4);

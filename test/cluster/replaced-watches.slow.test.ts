@@ -3,13 +3,11 @@ import { describe, test } from "node:test";
 import { table, typed } from "@quorate/app";
 import { kvCodecs } from "@quorate/kv";
 import { election } from "@quorate/lock";
-import { MemoryDisk } from "@quorate/log";
 import { fromReducer, keyed } from "@quorate/machine";
-import { restoreFolders } from "@quorate/server/portable";
 import { liveConfig } from "../../packages/sdk/src/recipes/live-config.ts";
 import { rateLimiter } from "../../packages/sdk/src/recipes/rate-limiter.ts";
 import type { RoomEvent } from "../../packages/sdk/src/rooms-watch.ts";
-import { openBackup, saveBackup } from "../../sim/src/clients/backup-file.ts";
+import { backUp, raiseTokens, startEmpty } from "./replace-cluster.ts";
 import { startCluster, type VirtualClient, type VirtualCluster } from "./virtual-cluster.ts";
 
 const LIMIT = { timeoutMs: 20_000 };
@@ -179,43 +177,21 @@ const WATCHERS: { what: string; begin(q: VirtualClient): Promise<() => unknown>;
 ];
 
 async function makeAnew(cluster: VirtualCluster, groups: number): Promise<void> {
-  cluster.node(1).wipe();
-  await cluster.node(1).start({ groups });
+  await startEmpty(cluster, { groups });
+  await raiseTokens(cluster);
 }
 
 /** `prepare` runs before the old cluster is filled, and returns the function that replaces it. */
 const REPLACEMENTS: {
   how: string;
-  prepare(cluster: VirtualCluster, q: VirtualClient): Promise<() => Promise<unknown>>;
+  prepare(cluster: VirtualCluster): Promise<() => Promise<unknown>>;
 }[] = [
-  { how: "made anew with higher revisions", prepare: async (cluster) => () => makeAnew(cluster, 3) },
+  { how: "made anew", prepare: async (cluster) => () => makeAnew(cluster, 3) },
   {
-    how: "made anew with lower revisions and fewer groups",
-    async prepare(cluster, q) {
-      for (let count = 0; count < 20; count++) await fill(q, "old");
-      return () => makeAnew(cluster, 1);
-    },
+    how: "made anew with fewer groups",
+    prepare: async (cluster) => () => makeAnew(cluster, 1),
   },
-  {
-    how: "restored, with higher revisions",
-    async prepare(cluster) {
-      const operator = cluster.connect({ onWarning: () => undefined });
-      const [{ clock }, node] = [operator.process, cluster.node(1)];
-      const read = await openBackup(
-        await saveBackup(operator, clock, cluster.endpoints, LIMIT.timeoutMs, false),
-        clock,
-      );
-      return async () => {
-        node.kill();
-        const disk = new MemoryDisk({ runLater: (run) => cluster.time.after(0, run) });
-        const nowMs = Math.floor(node.clocks.wallMs());
-        const members = [{ node: 1, incarnation: nowMs }];
-        await restoreFolders({ cluster: cluster.name, members, groupCount: 3, nowMs, diskOf: () => disk, read });
-        node.disk.replaceBy(disk);
-        await node.start();
-      };
-    },
-  },
+  { how: "restored", prepare: backUp },
 ];
 
 for (const { how, prepare } of REPLACEMENTS)
@@ -224,7 +200,7 @@ for (const { how, prepare } of REPLACEMENTS)
     const { world } = cluster;
     await world.sleep(1_000);
     const q = cluster.connect({ onWarning: () => undefined });
-    const replace = await prepare(cluster, q);
+    const replace = await prepare(cluster);
     await fill(q, "old");
     const results = await Promise.all(WATCHERS.map(({ begin }) => begin(q)));
     await world.sleep(1_000);
@@ -258,9 +234,10 @@ describe("in a new cluster that repeats the revisions of the old one", () => {
     const begun = await begin(q);
     await cluster.world.sleep(100);
     q.process.stop();
-    await makeAnew(cluster, 2);
+    await startEmpty(cluster);
     await cluster.world.sleep(1_000);
     await write(cluster.connect(), "new");
+    await raiseTokens(cluster);
     q.process.resume();
     await cluster.world.sleep(3_000);
     return begun;

@@ -16,11 +16,12 @@ export function isUnavailable(error: unknown): boolean {
 }
 
 /**
- * Whether every node refuses the credentials of a client that was served before. An operator will probably renew its
- * certificate or correct the tokens file. A client that was never served is more likely to be misconfigured.
+ * Whether every node refuses the credentials of a client that was served before, or that client refuses the cluster that
+ * runs in place of its own. An operator will probably renew the certificate, correct the tokens file, or raise the fencing
+ * tokens. A client that was never served is more likely to be misconfigured.
  */
 export function isLaterRefusal(error: unknown): boolean {
-  return error instanceof QuorateError && error.code === "DENIED" && "served" in error.detail;
+  return error instanceof QuorateError && hasCode(error, "DENIED", "WRONG_CLUSTER") && "served" in error.detail;
 }
 
 /** Whether the client may not make this request, so that waiting does not help. */

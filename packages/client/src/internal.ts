@@ -19,6 +19,7 @@ export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
 export { LEFT_BEHIND } from "./connections/endpoints.ts";
 export { Link, type ResponseHandler } from "./connections/link.ts";
+export { LAST_RAISE_TOPIC, lastRaiseCodec, REVISION_QUERY } from "./connections/probes.ts";
 export { FINAL_CODES } from "./retry/final-codes.ts";
 export { limitWait, pause } from "./retry/limit-wait.ts";
 export { retryWithin } from "./retry/retry-within.ts";

@@ -34,6 +34,7 @@ import type { AssembleNodeOptions } from "./node-options.ts";
 import { Bugs } from "./runtime/bugs.ts";
 import { presentWatches } from "./present-watches.ts";
 import { createNodeContext, type NodeContext, type NodePart } from "./runtime/node-context.ts";
+import { lastRaiseTopics } from "./runtime/last-raise.ts";
 import { answerTopics, askThrough } from "./runtime/node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
@@ -319,7 +320,12 @@ export class AssembledNode {
         change.action === "remove" ? this.#members.changeMainGroup(change, done) : this.#members.change(change, done),
       replica: () => this.#findReplica(MAIN_GROUP),
     });
-    const topics = merge([groupTopics(this.keyedGroups), ofOperators, ...this.#parts.map((part) => part.topics)]);
+    const topics = merge([
+      groupTopics(this.keyedGroups),
+      ofOperators,
+      lastRaiseTopics(this.#context.client),
+      ...this.#parts.map((part) => part.topics),
+    ]);
     const sites = new SiteReporter({ clock, catalog: () => this.keyedGroups.catalog, replicas: () => this.#replicas });
     return createClientPort({
       cluster,

@@ -13,8 +13,8 @@ test("the tokens of locks and actors exceed the number, also after a lower one a
   await startWorker("a");
   const { client: q, call } = startCaller();
   assert.ok((await call(1, {}, "before")) < ABOVE);
-  assert.equal(await raiseRevisions(q, ABOVE, {}), true);
-  for (const above of [ABOVE, 914]) assert.equal(await raiseRevisions(q, above, {}), false);
+  assert.equal(await raiseRevisions(q, ABOVE, 1, {}), true);
+  for (const above of [ABOVE, 914]) assert.equal(await raiseRevisions(q, above, 1, {}), false);
   await cluster.node(1).restart();
   assert.ok((await q.lock.withLock("job", ({ token }) => token)) > ABOVE);
   assert.ok((await call(1, {}, "after")) > ABOVE);
@@ -22,7 +22,7 @@ test("the tokens of locks and actors exceed the number, also after a lower one a
 
 test("a raise that begins before the cluster has formed reaches every group", async (t) => {
   const cluster = createCluster(t);
-  const [, raised] = await Promise.all([cluster.start(), raiseRevisions(cluster.connect(), ABOVE, {})]);
+  const [, raised] = await Promise.all([cluster.start(), raiseRevisions(cluster.connect(), ABOVE, 1, {})]);
   assert.equal(raised, true);
   for (const group of [1, 2, 3]) assert.ok((await cluster.leader(group)).replica(group)!.state().revision > ABOVE);
 });
@@ -35,7 +35,7 @@ test("transactions and watches continue through a raise", async (t) => {
   const append = async () => {
     for (let count = 0; count < 20; count++) await q.atomic().call(rooms[0]!, "x").call(rooms[1]!, "x").commit();
   };
-  await Promise.all([append(), raiseRevisions(cluster.connect(), ABOVE, {})]);
+  await Promise.all([append(), raiseRevisions(cluster.connect(), ABOVE, 1, {})]);
   for (const room of rooms) assert.equal(await room.read(), "x".repeat(20));
   await q.kv.put("key", "after");
   await cluster.world.until(() => map.get("key")?.text === "after");

@@ -110,17 +110,6 @@ test("a member that has formed a cluster by itself gets no link, and misleads no
   assert.deepEqual(answers, new Set(["1", "WRONG_CLUSTER"]));
 });
 
-test("a client follows a cluster that has replaced its own, and says so", async (t) => {
-  const cluster = await startCluster(t, { nodes: 3 });
-  const client = connectWithWarnings(cluster);
-  await client.kv.put("a", "1");
-  for (const node of cluster.nodes) node.wipe();
-  await cluster.node(1).start({ initialNodes: [1] });
-  await client.kv.put("b", "2");
-  assert.equal(await client.kv.get("a"), null);
-  assert.match(client.warnings.join("\n"), /^cluster \w+ does not answer, and a new one runs at ws:..test-1:7401\./);
-});
-
 test("a client of an ordinary cluster dials no further node to check it", async (t) => {
   const cluster = await startCluster(t, { nodes: 3 });
   const { client } = cluster.connect();

@@ -3,4 +3,5 @@ import "../files.test.ts";
 import "../keyspaces.test.ts";
 import "../registers.test.ts";
 import "../standby.test.ts";
+import "../succession.test.ts";
 import "../transactions.test.ts";

@@ -23,6 +23,7 @@ import { OverdueLinks } from "./overdue-links.ts";
 import { type NoAnswerReport, createReport } from "./report.ts";
 import { SpareLinks } from "./spare-links.ts";
 import type { Refusals } from "./refusals.ts";
+import type { Rollback } from "./succession.ts";
 
 /** Minimum time between two attempts to get another node from a proxy, in milliseconds. */
 const PROXY_RETRY_MS = 10_000;
@@ -62,14 +63,13 @@ export class Endpoints {
   #addresses: ReadonlyMap<number, string> = new Map();
   readonly #overdue: OverdueLinks;
   readonly #cluster: ClusterChoice;
-  /** The clusters that have answered, by id. */
-  readonly #identities = new Map<number, ClusterIdentity>();
   readonly #spares: SpareLinks;
   /** Links whose addresses count only once their cluster is known to be the chosen one. */
   readonly #withNewAddresses = new Set<Link>();
   #nextLinkIndex = 0;
   readonly #closedListeners: ((link: Link) => void)[] = [];
   readonly #replacementListeners: (() => void)[] = [];
+  readonly #rollbackListeners: (() => void)[] = [];
   /**
    * The link for calls to the main group; it may be closed. Other requests also use it if no other
    * link is better. Its connection stays open even if it is not used.
@@ -127,10 +127,39 @@ export class Endpoints {
     return this.#links;
   }
 
-  /** The chosen cluster. Before the choice, the first one that has answered, because a read does not wait for the choice. */
+  /** See `ClusterChoice.identity`. */
   get cluster(): ClusterIdentity | null {
-    const [first = null] = this.#identities.values();
-    return this.#identities.get(this.#cluster.id) ?? first;
+    return this.#cluster.identity;
+  }
+
+  get lastContact(): number {
+    return this.#cluster.lastContact;
+  }
+
+  /** See `ClusterChoice.refusal`. */
+  get clusterRefusal(): string {
+    return this.#cluster.refusal;
+  }
+
+  /** See `ClusterChoice.reconsider`. */
+  reconsiderCluster(): void {
+    this.#cluster.reconsider();
+  }
+
+  /** See `Succession.track`. */
+  trackRevisions(group: number, seenRevision: () => number): void {
+    this.#cluster.succession.track(group, seenRevision);
+  }
+
+  /** Makes the client refuse its own cluster, until that has a successor. */
+  handleRollback(rollback: Rollback): void {
+    this.#cluster.handleRollback(rollback);
+    for (const listener of this.#rollbackListeners) listener();
+    this.#options.connectionsChanged();
+  }
+
+  onRollback(rolledBack: () => void): void {
+    this.#rollbackListeners.push(rolledBack);
   }
 
   /** Whether the cluster has a standby site, or has had a failover. */
@@ -273,13 +302,16 @@ export class Endpoints {
 
   /** Whether every endpoint has just refused this client, with `WRONG_CLUSTER` or `DENIED`, or the client all of them. */
   get allRefuseClient(): boolean {
-    return this.#links.every((link) => link.refusesClient) || this.#cluster.isUndecidable;
+    return this.#links.every((link) => link.refusesClient) || this.#cluster.isUndecidable || this.#cluster.isDisplaced;
   }
 
   /** Describes why requests to a group get no answer, as far as this client knows. */
   report(refusals: Refusals): NoAnswerReport {
-    const report = createReport(this.#links, refusals, this.#configured);
-    const isLaterRefusal = this.#wasConnected && report.code === "DENIED" && "refused" in report.detail;
+    const report = createReport(this.#links, refusals, this.#configured, this.#cluster.refusal);
+    const isLaterRefusal =
+      "refused" in report.detail
+        ? this.#wasConnected && report.code === "DENIED"
+        : this.#cluster.id !== 0 && report.code === "WRONG_CLUSTER";
     return isLaterRefusal ? { ...report, detail: { ...report.detail, served: "earlier" } } : report;
   }
 
@@ -464,8 +496,6 @@ export class Endpoints {
   }
 
   #handleAnswer(link: Link): void {
-    const id = link.clusterId ?? 0;
-    if (id !== 0) this.#identities.set(id, { id, name: link.clusterName });
     this.#cluster.handleAnswer(link);
     this.#adoptAddresses();
     if (!link.isHeld) this.#overdue.handleAnswer(link);

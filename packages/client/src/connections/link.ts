@@ -103,6 +103,13 @@ export class Link {
   timeline: ServedTimeline | null = null;
   /** See the frame `cluster`. Null if the node has sent none on the present connection. */
   clusterId: number | null = null;
+  /**
+   * Numbers the period in which the client has had a working connection to this node's cluster without a break. A cluster can
+   * be rolled back only between two periods. It is 0 until the node has named a cluster on the present connection.
+   */
+  contact = 0;
+  /** When the last frame arrived. */
+  heardMs = 0;
   /** The addresses of all nodes, as this one has last reported them. */
   addresses: readonly NodeEndpoint[] = [];
   readonly endpoint: string;
@@ -326,6 +333,7 @@ export class Link {
     this.addresses = hello.endpoints;
     this.timeline = null;
     this.clusterId = null;
+    this.contact = 0;
     this.#introduction = "missing";
     this.leaderlessSinceMs = Infinity;
     opened(this, hello);
@@ -333,6 +341,7 @@ export class Link {
 
   #receive(frame: ServerFrame): void {
     const handler = this.#takeHandler(frame);
+    this.heardMs = this.#options.clock.nowMs();
     this.#noteSignOfLife();
     switch (frame.kind) {
       case "cluster":

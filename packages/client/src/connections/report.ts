@@ -16,7 +16,8 @@ export interface NoAnswerReport {
   /**
    * Details for programs. `answering` and `silent` list the nodes or endpoints that answer, and those
    * that do not, separated by commas. `refused` is `client` if every node refuses this client. It is
-   * absent if a node has only refused a request. `served` is `earlier` if they deny a client that they have served.
+   * absent if a node has only refused a request. `served` is `earlier` if they deny a client that they have served, or
+   * if it refuses the cluster that answers in place of its own.
    */
   readonly detail: Detail;
 }
@@ -27,15 +28,18 @@ export interface NoAnswerReport {
  * @param refusals - the refusals of requests to the group that gives no answer.
  * @param configured - the endpoints that the user has given. Another cluster at any other address is no mistake of theirs,
  *   so it counts as no answer.
+ * @param clusterRefusal - see `ClusterChoice.refusal`.
  */
 export function createReport(
   links: readonly Link[],
   refusals: Refusals,
   configured?: ReadonlySet<string>,
+  clusterRefusal: string = "",
 ): NoAnswerReport {
   const clientRefusal = findClientRefusal(links);
   const open = links.filter((link) => link.isOpen && !(link.isForeign && configured?.has(link.endpoint) === false));
-  const isForeign = open.some((link) => link.isForeign) && !open.some((link) => link.isUsable);
+  const isForeign =
+    clusterRefusal !== "" || (open.some((link) => link.isForeign) && !open.some((link) => link.isUsable));
   const code = isForeign ? "WRONG_CLUSTER" : (clientRefusal ?? (open.length > 0 ? refusals.lastCode : "NO_REPLICA"));
   const linkStates = links.map((link) => `${formatName(link)}: ${describeState(link, refusals)}`).join("; ");
   const listNames = (answering: boolean): string =>
@@ -46,7 +50,8 @@ export function createReport(
   const [summary, action] = isForeign ? TWO_CLUSTERS : explainCode(code);
   return {
     code,
-    words: [summary, withFullStop(linkStates), action].filter((sentence) => sentence !== "").join(" "),
+    words:
+      clusterRefusal || [summary, withFullStop(linkStates), action].filter((sentence) => sentence !== "").join(" "),
     detail: {
       answering: listNames(true),
       silent: listNames(false),

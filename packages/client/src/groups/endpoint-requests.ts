@@ -184,6 +184,7 @@ export class EndpointRequests {
     const { what, mayChange = false, createFrame, decodeAnswer, isUseful } = definition;
     const { clock, limits, endpoints, wakeAt } = this.#options;
     const { timeoutMs = limits.timeoutMs, signal } = options;
+    if (definition.suitsAnyCluster !== true) endpoints.reconsiderCluster();
     return new Promise((resolve, reject) => {
       const name = endpoint ?? "A node";
       const fail = (
@@ -275,8 +276,10 @@ export class EndpointRequests {
 
   #send(request: EndpointRequest, link: Link): void {
     if (!request.suitsAnyCluster) {
-      if (link.isForeign)
-        return request.fail("WRONG_CLUSTER", `${link.why}, and the endpoints lead to several clusters`);
+      if (link.isForeign) {
+        const refusal = this.#options.endpoints.clusterRefusal.slice(0, -1);
+        return request.fail("WRONG_CLUSTER", refusal || `${link.why}, and the endpoints lead to several clusters`);
+      }
       // The client caches the map and the ranges that any node names, so they must be those of the chosen cluster.
       if (this.#options.endpoints.awaitsCluster(link, request.mayChange || request.suitsAnyNode)) return;
     }

@@ -64,7 +64,8 @@ export class GroupClient implements Caller {
       this.#dueMs = Math.min(this.#dueMs, atMs);
       options.wakeAt(atMs);
     };
-    const links = createGroupLinks(group, options);
+    const seenRevision = (): number => this.#requests.seenRevision;
+    const links = createGroupLinks(group, { ...options, seenRevision, wakeAt });
     this.#group = group;
     this.#clock = clock;
     this.#limits = limits;
@@ -95,13 +96,15 @@ export class GroupClient implements Caller {
       settle: (session, number, settled) => this.#sessions.settle(session, number, settled),
       wakeAt,
     });
+    links.endpoints.trackRevisions(group, seenRevision);
+    links.endpoints.onRollback(() => this.#sessions.disown());
     links.endpoints.onClusterReplaced(() => this.#handleClusterReplaced());
     this.#watches = new Watches({
       group,
       clock,
       limits,
       links,
-      seenRevision: () => this.#requests.seenRevision,
+      seenRevision,
       noteRevision: (revision) => this.#requests.noteRevision(revision),
       wakeAt,
     });
@@ -110,14 +113,14 @@ export class GroupClient implements Caller {
   call(machine: string, command: Uint8Array, options: CallOptions = {}): Promise<Reply> {
     const refusal = this.#findRefusal(`The call to "${machine}"`, machine, command);
     if (refusal !== null) return Promise.reject(refusal);
-    if (this.lineage.awaitsFirstRevision) this.lineage.noteFirstRevision();
+    this.#noteRequest();
     return this.#requests.ask({ kind: "call", machine, bytes: command }, options);
   }
 
   read(machine: string, query: Uint8Array, options: RevisionReadOptions = {}): Promise<Reply> {
     const refusal = this.#findRefusal(`The read from "${machine}"`, machine, query);
     if (refusal !== null) return Promise.reject(refusal);
-    if (this.lineage.awaitsFirstRevision) this.lineage.noteFirstRevision();
+    this.#noteRequest();
     const { level = "linearizable", at = 0, [NEEDED_REVISION]: neededRevision = 0 } = options;
     if (level === "session" && this.#watches.isAhead)
       return this.#watches.catchUp(this.read(machine, query, { ...options, level: "linearizable" }));
@@ -139,6 +142,7 @@ export class GroupClient implements Caller {
 
   session(options: CallOptions = {}): Promise<SessionLease> {
     if (this.#isClosed) return Promise.reject(closedError("To open a session"));
+    this.#noteRequest();
     return this.#sessions.waitForSession(options);
   }
 
@@ -204,6 +208,7 @@ export class GroupClient implements Caller {
     // Check the session each time. If the computer has slept, a renewal is due earlier than
     // planned.
     const renewalMs = this.#sessions.advance(nowMs);
+    this.links.calls.advance();
     if (this.#dueMs <= nowMs || this.isWaiting) this.#dueMs = this.#advanceRequests(nowMs);
     return Math.min(renewalMs, this.#dueMs);
   }
@@ -257,9 +262,15 @@ export class GroupClient implements Caller {
     this.#requests.failAll();
   }
 
+  #noteRequest(): void {
+    if (this.lineage.awaitsFirstRevision) this.lineage.noteFirstRevision();
+    this.links.endpoints.reconsiderCluster();
+  }
+
   #handleClusterReplaced(): void {
     this.lineage.handleReplacement();
     this.#requests.forgetRevisions();
+    this.#sessions.disown();
     this.#watches.handleClusterReplaced();
   }
 

@@ -14,7 +14,7 @@ const URGENT_RESERVE = 16;
 export class Session implements SessionLease {
   readonly id: number;
   /** The cluster that has opened it; 0 if its node has not said so. */
-  readonly clusterId: number;
+  clusterId: number;
   readonly clock: LeaseClock;
   /** Whether full disks have refused one of its session commands since the last renewal. */
   lacksSpace = false;

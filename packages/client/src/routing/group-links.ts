@@ -7,6 +7,7 @@ import { Refusals } from "../connections/refusals.ts";
 import { NearestReplica } from "./nearest-replica.ts";
 import { ReplicaChoice } from "./replica-choice.ts";
 import type { ReportedLeaderOptions } from "./reported-leader.ts";
+import { RollbackCheck, type RollbackCheckOptions } from "./rollback-check.ts";
 
 /**
  * Chooses the connections for requests to one group. All groups share the same connections. But
@@ -17,7 +18,7 @@ export interface GroupLinks {
   readonly endpoints: Endpoints;
   readonly refusals: Refusals;
   /** For requests that only the leader can answer. */
-  readonly calls: CallLinks;
+  readonly calls: RollbackCheck;
   /** For requests that any replica can answer. */
   readonly replicas: ReplicaChoice;
   /** For the first attempt of a stale read. */
@@ -35,12 +36,24 @@ export interface GroupLinksOptions {
   readonly LeaderFinder: new (options: ReportedLeaderOptions) => CallLinks;
 }
 
-export function createGroupLinks(group: number, options: GroupLinksOptions): GroupLinks {
+export function createGroupLinks(
+  group: number,
+  options: GroupLinksOptions & Pick<RollbackCheckOptions, "seenRevision" | "wakeAt">,
+): GroupLinks {
   const { clock, seed, limits, endpoints, staysAtOneNode } = options;
   const { hedgeMs } = limits;
   const refusals = new Refusals(clock, seed, limits);
-  const calls = new options.LeaderFinder({ group, clock, endpoints, refusals, hedgeMs, staysAtOneNode });
-  const replicas = new ReplicaChoice({ clock, seed, limits, endpoints, refusals, listLinks: () => calls.listOpen() });
+  const leaderFinder = new options.LeaderFinder({ group, clock, endpoints, refusals, hedgeMs, staysAtOneNode });
+  const calls = new RollbackCheck({ ...options, group, refusals, calls: leaderFinder });
+  const replicas = new ReplicaChoice({
+    clock,
+    seed,
+    limits,
+    endpoints,
+    refusals,
+    listLinks: () => calls.listOpen(),
+    chosen: (link) => calls.noteUse(link),
+  });
   return { endpoints, refusals, calls, replicas, nearest: new NearestReplica({ group, clock, seed, endpoints }) };
 }
 

@@ -14,6 +14,8 @@ export interface ReplicaChoiceOptions {
   readonly refusals: Refusals;
   /** Returns the open links whose replicas may answer, the best choice first. */
   listLinks(): readonly Link[];
+  /** Called with each link that `choose` returns. */
+  chosen?(link: Link): void;
 }
 
 /**
@@ -52,6 +54,12 @@ export class ReplicaChoice {
    * Returns an open link. Returns null if there is none now, and dials a replica if that may help.
    */
   choose(): Link | null {
+    const link = this.#findBest();
+    if (link !== null) this.#options.chosen?.(link);
+    return link;
+  }
+
+  #findBest(): Link | null {
     const { clock, endpoints, listLinks } = this.#options;
     if (endpoints.isClosed) return null;
     const nowMs = clock.nowMs();

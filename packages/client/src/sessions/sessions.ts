@@ -63,6 +63,8 @@ const REOPEN_PAUSE_MS = 200;
 const TTL_FACTOR_MAX = 64;
 /** The ids of this many earlier sessions are remembered. */
 const USED_IDS_MAX = 16;
+/** No node has this cluster id, so the client sends no request of a session that has it. */
+const LOST_CLUSTER = -1;
 const NO_REPORT: NoAnswerReport = { code: null, words: "", detail: {} };
 
 /**
@@ -205,6 +207,17 @@ export class Sessions {
     this.#current = null;
     this.#unansweredRenewals = 0;
     this.#options.wakeAt(0);
+  }
+
+  /** Ends the sessions after a rollback, or in a successor. The log may lack their locks, or give their ids to other clients. */
+  disown(): void {
+    this.#clusterId = LOST_CLUSTER;
+    for (const session of [this.#lapsed, this.#current]) {
+      if (session === null) continue;
+      session.clusterId = LOST_CLUSTER;
+      this.handleSessionEnd(session);
+    }
+    this.#lapsed = null;
   }
 
   /**

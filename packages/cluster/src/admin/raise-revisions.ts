@@ -7,6 +7,8 @@
  *   as late, and are retried.
  *
  * A group that is added later gets its keys by moves, which carry the revision along (rule 39).
+ *
+ * Running clients return once the main group is raised, or the raise is recorded. So these two steps come last.
  */
 import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
@@ -15,10 +17,28 @@ import type { CallOptions } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, KEYSPACE_MACHINE } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { callRanges, queryGroup } from "../runtime/group-calls.ts";
+import { recordRaise } from "../runtime/last-raise.ts";
 
 /** Returns whether any group had not passed `above` yet. `options` limit each request. */
-export async function raiseRevisions(quorate: Quorate, above: number, options: CallOptions): Promise<boolean> {
-  let hasRaised = await raiseMainGroup(quorate, above, options);
+export async function raiseRevisions(
+  quorate: Quorate,
+  above: number,
+  wallMs: number,
+  options: CallOptions,
+): Promise<boolean> {
+  let hasRaised = false;
+  try {
+    hasRaised = await raiseKeyedGroups(quorate, above, options);
+  } finally {
+    // Locks must not wait for the repair of a keyed group.
+    if (await raiseMainGroup(quorate, above, options)) hasRaised = true;
+  }
+  await recordRaise(quorate, wallMs, options);
+  return hasRaised;
+}
+
+async function raiseKeyedGroups(quorate: Quorate, above: number, options: CallOptions): Promise<boolean> {
+  let hasRaised = false;
   // A cluster that has just formed may not have its keyed groups yet. This waits for them.
   await quorate.client.groups.callersOf(KEYSPACE_MACHINE, options);
   // A group that is added meanwhile may take keys from one that is still low, so the catalog is read again.

@@ -1,4 +1,4 @@
-import { type Clock, QuorateError, reasonOf, sameBytes } from "@quorate/base";
+import { type Clock, hasCode, isLaterRefusal, QuorateError, reasonOf, sameBytes } from "@quorate/base";
 import { nameArbiter } from "@quorate/catalog";
 import { operation } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
@@ -53,7 +53,7 @@ export class Arbiter {
 
   /** Connects, and returns the addresses of all its nodes. */
   async findEndpoints(): Promise<readonly string[]> {
-    await this.#quorate.client.session(FIRST_TIME_LIMIT);
+    await this.#use(({ client }) => client.session(FIRST_TIME_LIMIT));
     return this.#quorate.client.endpoints().map(({ endpoint }) => endpoint);
   }
 
@@ -95,11 +95,11 @@ export class Arbiter {
   /** Returns the lock of a site or a timeline if it is free. It only shows who is alive, so it has no delay. */
   async tryLock(name: string): Promise<HeldLock | null> {
     if (await this.isLocked(name)) return null;
-    return this.#quorate.lock.tryAcquire(`${this.#name}/${name}`, { ...TIME_LIMIT, delayMs: 0 });
+    return this.#use(({ lock }) => lock.tryAcquire(`${this.#name}/${name}`, { ...TIME_LIMIT, delayMs: 0 }));
   }
 
   async isLocked(name: string): Promise<boolean> {
-    const { occupantCount } = await this.#quorate.lock.describe(`${this.#name}/${name}`, TIME_LIMIT);
+    const { occupantCount } = await this.#use(({ lock }) => lock.describe(`${this.#name}/${name}`, TIME_LIMIT));
     return occupantCount > 0;
   }
 
@@ -108,15 +108,30 @@ export class Arbiter {
     return this.#quorate.close();
   }
 
+  /** A client refuses an arbiter that has begun anew. Its record shows that too, so a new client is safe. */
+  async #use<T>(request: (quorate: Quorate) => Promise<T>): Promise<T> {
+    const quorate = this.#quorate;
+    try {
+      return await request(quorate);
+    } catch (error) {
+      if (!hasCode(error, "WRONG_CLUSTER") || !isLaterRefusal(error)) throw error;
+      if (quorate === this.#quorate) this.#reconnect();
+      return request(this.#quorate);
+    }
+  }
+
+  #reconnect(): void {
+    if (this.#isClosed) return;
+    void this.#quorate.close();
+    this.#quorate = this.#connect();
+  }
+
   /** Returns null if there is no record that counts. */
   #decode({ value, revision }: Seen): ArbiterRecord | null {
     const found = value === null ? null : this.#decodeRecord(value);
     const record = found !== null && revision < found.voidFrom ? found : null;
     // An arbiter that has begun anew may have given the id of this client's session to another one.
-    if (this.#recordId !== undefined && this.#recordId !== record?.id && !this.#isClosed) {
-      void this.#quorate.close();
-      this.#quorate = this.#connect();
-    }
+    if (this.#recordId !== undefined && this.#recordId !== record?.id) this.#reconnect();
     this.#recordId = record?.id;
     return record;
   }
@@ -134,17 +149,19 @@ export class Arbiter {
   /** Compares and returns values, because an arbiter that begins anew uses its revisions and sessions again. */
   async #replace(seen: Seen, value: Uint8Array): Promise<Seen> {
     this.#lastSeen = null;
-    const { results, revision } = await this.#quorate.kv
-      .transaction()
-      .do(operation.compareAndSet(this.#name, seen.value, value), operation.get(this.#name))
-      .commit(TIME_LIMIT);
+    const { results, revision } = await this.#use(({ kv }) =>
+      kv
+        .transaction()
+        .do(operation.compareAndSet(this.#name, seen.value, value), operation.get(this.#name))
+        .commit(TIME_LIMIT),
+    );
     const [, read] = results;
     this.#lastSeen = { value: (read?.kind === "range" ? read.entries[0]?.value : null) ?? null, revision };
     return this.#lastSeen;
   }
 
   async #fetch(): Promise<Seen> {
-    const { entries, revision } = await this.#quorate.kv.range({ key: this.#name }, TIME_LIMIT);
+    const { entries, revision } = await this.#use(({ kv }) => kv.range({ key: this.#name }, TIME_LIMIT));
     this.#lastSeen = { value: entries[0]?.value ?? null, revision };
     return this.#lastSeen;
   }

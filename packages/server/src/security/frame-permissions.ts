@@ -1,6 +1,7 @@
 import { APP_MACHINE, CODE_MACHINE, codeCodecs } from "@quorate/app";
+import { sameBytes } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
-import { type ClientFrame, LOCATE_TOPIC, locateCodecs } from "@quorate/client";
+import { type ClientFrame, LAST_RAISE_TOPIC, LOCATE_TOPIC, locateCodecs, REVISION_QUERY } from "@quorate/client";
 import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvCodecs, NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import {
@@ -72,8 +73,15 @@ const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<
     },
   ],
   // Session commands concern only the client's own session. Queries list the sessions of all
-  // clients.
-  [SESSION_MACHINE, { command: () => NO_PERMISSIONS, query: () => ADMIN, watch: () => ADMIN }],
+  // clients, except for the one that asks only for the revision.
+  [
+    SESSION_MACHINE,
+    {
+      command: () => NO_PERMISSIONS,
+      query: (bytes) => (sameBytes(bytes, REVISION_QUERY) ? NO_PERMISSIONS : ADMIN),
+      watch: () => ADMIN,
+    },
+  ],
   // The catalog decides which nodes keep data. Clients get the map of the groups from the nodes.
   [catalogMachine.name, { ...ADMIN_ONLY, query: () => PLANS_DEPLOY }],
   // Frames that bring code also need the right `deploy`, which `ClientAccess` checks first.
@@ -123,7 +131,9 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
       if (frame.topic === LOCATE_TOPIC) return lookupPermissions(frame.content);
       if (frame.topic === NAMES_TOPIC) return listingPermissions(frame.content);
       if (frame.topic === ISSUE_PASS_TOPIC) return passPermissions(frame.content);
-      return ["map", DATE_TOPIC, GROWTH_TOPIC, CHECK_PASS_TOPIC].includes(frame.topic) ? NO_PERMISSIONS : ADMIN;
+      return ["map", DATE_TOPIC, GROWTH_TOPIC, CHECK_PASS_TOPIC, LAST_RAISE_TOPIC].includes(frame.topic)
+        ? NO_PERMISSIONS
+        : ADMIN;
     // A status contains folder names, addresses and errors of the node. A snapshot contains all
     // data. The other two frames change the whole cluster.
     case "status":

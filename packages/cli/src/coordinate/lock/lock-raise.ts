@@ -15,7 +15,7 @@ export async function raiseTokens(options: RaiseOptions): Promise<void> {
   const limit = timeoutOf(options);
   const lowLocks: string[] = [];
   const raised = await withCluster(options, async (quorate) => {
-    const hasRaised = await raiseRevisions(quorate, above, limit);
+    const hasRaised = await raiseRevisions(quorate, above, Date.now(), limit);
     for await (const { name, occupants } of listLocks(quorate.lock, limit))
       if (occupants.some(({ token }) => token > 0 && token <= above)) lowLocks.push(name);
     return hasRaised;

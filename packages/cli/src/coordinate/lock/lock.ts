@@ -50,8 +50,8 @@ day. That does not make later runs due any earlier.`;
 
 const RAISE_HELP = `
 A cluster that was made anew, without a backup, begins with low fencing tokens. Resources that have seen the old
-cluster's tokens then refuse every holder. Run this command before clients connect. It covers locks, elections and
-actors, never lowers a token, and is safe to repeat. It cannot be undone.
+cluster's tokens then refuse every holder. Run this command before new clients connect. Running clients refuse such a
+cluster until then. It covers locks, elections and actors, never lowers a token, and is safe to repeat. It cannot be undone.
 
 Without --above, tokens continue from the present time in microseconds, as after a restore. That exceeds the tokens
 of every earlier cluster, unless one got its tokens from a clock that was ahead, or from a higher --above.`;
