@@ -394,9 +394,15 @@ function topFolder(file: string): string {
 
 /** The other folders of `sdk` have no order, and get -1. */
 function storeLayerOf(file: string): number {
-  return ["logs", "stores/shared", "stores/local", "stores/snapshots", "stores/versions", "stores"].indexOf(
-    posix.dirname(file),
-  );
+  return [
+    "logs",
+    "stores/shared",
+    "stores/local",
+    "stores/snapshots",
+    "stores/versions",
+    "stores/doubts",
+    "stores",
+  ].indexOf(posix.dirname(file));
 }
 
 function layerOf(roomName: string, file: string): string {

@@ -19,7 +19,11 @@ const STORIES = {
     trim: fc.constantFrom(true, true, false),
     isWiped: flag,
   }),
-  rot: story(3, { goodCount: fc.constantFrom(1, 2), isCompared: flag, isLeftAlone: flag }),
+  rot: story(3, {
+    goodCount: fc.constantFrom(1, 2),
+    foundBy: fc.constantFrom("itself", "a peer", "a snapshot"),
+    afterwards: fc.constantFrom("goes on", "goes on", "restarts", "restarts alone"),
+  }),
   poison: story(2, { before: fc.nat(2), after: fc.nat(2), trims: flag, hasTolerant: flag }),
   seedAmid: story(5, {
     isUsed: flag,
@@ -54,7 +58,7 @@ testModel("no mistake of an operator gives a store wrong data, or overwrites one
     "store is refused behind a trim",
     "two stores trim one log",
     "replica is outvoted",
-    "snapshot is disputed",
+    "replicas are tied",
     "seed is abandoned",
     "seed takes effect",
     "seed is refused for later writes",

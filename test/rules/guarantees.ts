@@ -198,6 +198,18 @@ export const GUARANTEES: readonly Removal[] = [
     test: "test/cluster/acknowledged-writes.test.ts",
   },
   {
+    guarantee: "A replica in doubt",
+    without: "a barrier passes although the store is in doubt",
+    patches: [
+      {
+        file: "packages/sdk/src/stores/store-replica.ts",
+        anchor: "    if (this.#mayBeInDoubt) await this.#awaitTrust(remaining);\n",
+        replacement: "",
+      },
+    ],
+    test: "test/sqlite/doubts.slow.test.ts",
+  },
+  {
     guarantee: "Transactions of a replicated SQLite",
     without: "a transaction commits although its statements give other results",
     patches: [

@@ -75,6 +75,11 @@ test("replicas with two versions load a snapshot exactly where a call stores oth
     assert.deepEqual((await other("read", "SELECT DISTINCT line FROM keyless")).rows, [{ line }]);
     assert.equal((await other("state")).loads, 1);
   }
+  await fresh("run", "UPDATE keyless SET line = 'Ann' || char(0) || 'Lee'");
+  const lines = await old("read", "SELECT DISTINCT line FROM keyless; -- all").catch((error) => error);
+  if (lines instanceof Error) assert.match(lines.message, /NUL.*AS BLOB/u);
+  else assert.deepEqual(lines.rows, [{ line: "Ann\0Lee" }]);
+  await old("read", "SELECT CAST(line AS BLOB), 'whole' FROM keyless");
   assert.equal((await old("compare")).agreeing.length, 1);
 
   await assert.rejects(fresh("run", "UPDTE items SET price = 2"), /syntax error/u);

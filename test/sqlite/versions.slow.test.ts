@@ -186,6 +186,8 @@ test("a file that was changed without a checksum is compared once a second repli
   const fresh = await open("b.db");
   await world.until(() => warnings.filter((text) => text.includes("differs from")).length === 2);
   assert.equal((await new StoreOperator(q.log("db"), undefined, {}).status()).stores[0].disputedAt, 1);
+  await assert.rejects(changed.barrier({ timeoutMs: 1_000 }), { code: "DEADLINE", message: /no majority/u });
+  await fresh.barrier();
   await Promise.all([changed.close(), fresh.close()]);
 });
 

@@ -32,7 +32,7 @@ export async function startReplicas(t, schema: string, clusterOptions = {}, repl
   }
   const replicas = [await open("a"), await open("b"), await open("c")];
   await replicas[0].exec(schema);
-  return { cluster, world, replicas, open, warnings };
+  return { cluster, world, folder, replicas, open, warnings };
 }
 
 export async function firstValue(target, sql: string, values = []) {

@@ -99,6 +99,8 @@ export {
   type CallOutcome,
   type Doubt,
   STORE_VERSIONS,
+  type StoreCustody,
+  type StoreGuard,
   type StoreVersions,
   type Suspicion,
 } from "./stores/shared/store-versions.ts";

@@ -113,7 +113,7 @@ export async function replicateSqlite(
     readLocal,
     async backup(path, given = {}) {
       await replica.barrier(given);
-      await writeBackup(keeper.store.save, path);
+      await writeBackup(keeper, path);
     },
     close: () => coordinator.close(),
   };

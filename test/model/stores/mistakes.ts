@@ -1,6 +1,7 @@
 /** Each story makes one human mistake with a new store, whose data is the list of its commands. */
 import assert from "node:assert/strict";
 import { type LogEntry, StoreOperator } from "@quorate/sdk";
+import { logWaitsOut } from "../../../packages/sdk/src/logs/failures.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import { listStore } from "../../sdk/logs/list-store.ts";
 import type { Caller, Run } from "../harness/run.ts";
@@ -125,30 +126,44 @@ export class Mistakes {
     await this.#requireTruth(await this.#start());
   }
 
-  /** One replica has wrong data, and only it wants to save snapshots. A new replica must still get the right data. */
-  async rot({ client }: Caller, { goodCount, isCompared, isLeftAlone }): Promise<void> {
-    // Under faults, the others may vote too late. A dispute that is known beforehand must still hold.
-    const mustCompare = isCompared || this.#run.hasFaults;
+  /**
+   * One replica has wrong data, and only it wants to save snapshots. Once it can know, it gives no answer from these
+   * data, and no other replica gets them. It serves again as soon as a majority runs.
+   */
+  async rot({ client }: Caller, { goodCount, foundBy, afterwards }): Promise<void> {
+    const { hasFaults } = this.#run;
     const good = [];
     for (let left = goodCount; left > 0; left--) good.push(await this.#start({ snapshotBytes: 1e9 }));
-    let bad = await this.#start({ client, snapshotBytes: mustCompare ? 1e9 : 500 });
+    // Under faults, a vote may come too late for the other side, so only the replica's own count proves that it can know.
+    const finder = hasFaults ? "itself" : foundBy;
+    let bad = await this.#start({ client, snapshotBytes: finder === "a snapshot" ? 500 : 1e9 });
     await this.#write(1);
     for (const replica of [...good, bad]) await this.#requireTruth(replica);
-    bad.store.disk.list[0] = "rotten";
-    if (mustCompare) {
-      await eventually(this.#run, async () => assert.equal((await bad.compare(PATIENT)).differing.length, goodCount));
+    bad.store.disk.list.unshift("rotten");
+    const isFound = (): boolean => /is outvoted|differs/u.test(bad.warnings.join());
+    if (finder === "a snapshot") await this.#write(6);
+    if (finder === "a peer") assert.equal((await good[0].compare(PATIENT)).differing.length, 1);
+    else
+      await eventually(this.#run, async () => {
+        if (finder === "itself" && !isFound()) await bad.compare(PATIENT);
+        assert.ok(hasFaults && goodCount > 1 ? bad.warnings.join().includes("is outvoted") : isFound());
+      });
+    this.#run.hit(goodCount > 1 ? "replica is outvoted" : "replicas are tied");
+    if (afterwards !== "goes on") {
+      if (finder === "a peer") await eventually(this.#run, () => assert.ok(isFound()));
       await bad.close();
-      if (isLeftAlone) for (const replica of good) await replica.close();
+      if (afterwards === "restarts alone") for (const replica of good) await replica.close();
       bad = await this.#start({ client, disk: bad.store.disk });
     }
-    await this.#write(6);
-    await eventually(this.#run, () => assert.match(bad.warnings.join(), /could not save.*(?:differs|have differed)/u));
-    assert.deepEqual((await this.#describe()).snapshots, []);
-    this.#run.hit(bad.warnings.join().includes("is outvoted") ? "replica is outvoted" : "snapshot is disputed");
-    await bad.close();
-    const rebuilt = [await this.#start(), await this.#start({ client })];
-    for (const replica of rebuilt) await this.#requireTruth(replica);
-    await this.#outrun(rebuilt[0]);
+    await this.#requireTruthOrSilence(bad);
+    const majority = [await this.#start(), await this.#start({ client })];
+    for (const replica of [...majority, bad]) await this.#requireTruth(replica);
+    this.#truth.push("after the repair");
+    const place = await bad.call(this.#truth.at(-1), PATIENT).catch((error) => assert.equal(error.code, "RESULT_LOST"));
+    assert.equal(place ?? this.#truth.length, this.#truth.length);
+    const copy = await this.#client.tenants(`log.${this.#log}`).at("snapshots").range({ prefix: "aside/" }, PATIENT);
+    assert.match(copy.entries.map(({ text }) => text).join(""), /rotten/u, "the wrong data are not set aside");
+    await this.#outrun(majority[0]);
     await this.#requireTruth(await this.#start());
   }
 
@@ -322,6 +337,13 @@ export class Mistakes {
   async #requireTruth({ barrier, store }): Promise<void> {
     await barrier(PATIENT);
     assert.deepEqual(store.disk.list, this.#truth);
+  }
+
+  async #requireTruthOrSilence({ barrier, store }): Promise<void> {
+    await barrier({ timeoutMs: 1_000 }).then(
+      () => assert.deepEqual(store.disk.list, this.#truth, "a replica in doubt answers"),
+      (error) => assert.ok(error.code === "DEADLINE" || logWaitsOut(error), error),
+    );
   }
 
   async #requireRefusal(disk): Promise<void> {

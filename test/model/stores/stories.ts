@@ -154,7 +154,7 @@ export class Story {
   async compare({ client }: Caller, { rounds, habits }): Promise<void> {
     const replicas = this.#replicas;
     const both = [await replicas.open(client, habits), await replicas.open(this.#run.rival.client, habits)];
-    for (const { allowed } of both) allowed.push(/differs from another one/u);
+    for (const { allowed } of both) allowed.push(/differs from/u);
     for (const replica of both) await replicas.barrier(replica);
     let differences = 0;
     for (const { before, after, asker, isSkewed } of rounds) {
@@ -164,10 +164,14 @@ export class Story {
       const appending = replicas.append(before, own.client);
       const [, found] = await Promise.all([appending, own.handle.compare(), replicas.append(after, own.client)]);
       assert.equal(found[isSkewed ? "differing" : "agreeing"].length, 1, "compare has not waited for the other vote");
+      if (isSkewed) differences += 1;
+      const countOf = (warnings: string[]): number => warnings.filter((text) => text.includes("another one")).length;
+      for (const { warnings } of both) await eventually(this.#run, () => assert.equal(countOf(warnings), differences));
+      for (const { handle } of isSkewed ? both : [])
+        await assert.rejects(handle.barrier({ timeoutMs: 50 }), { code: "DEADLINE" }, "a replica answers in a tie");
+      both[1]!.store.isSkewed = false;
       await replicas.append(1);
       for (const replica of both) await replicas.barrier(replica);
-      if (isSkewed) differences += 1;
-      for (const { warnings } of both) await eventually(this.#run, () => assert.equal(warnings.length, differences));
     }
     for (const replica of both) await replicas.close(replica);
   }

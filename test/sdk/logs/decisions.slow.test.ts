@@ -95,7 +95,7 @@ test("late votes keep new replicas from the snapshots of a bad one, also from th
   assert.deepEqual(fresh.store.disk.list, ["a", "b", "c", "d"]);
 });
 
-test("an outvoted replica saves nothing alone after a restart, although the others have agreed since", async (t) => {
+test("an outvoted replica neither answers nor saves alone after a restart, although the others have agreed since", async (t) => {
   const { open, openWithRot, operator, readAnew } = await start(t);
   const [bad, ...good] = await openWithRot();
   assert.equal((await bad.compare()).isOutvoted, true);
@@ -103,9 +103,10 @@ test("an outvoted replica saves nothing alone after a restart, although the othe
   await good[0].call("b");
   assert.equal((await good[0].compare()).agreeing.length, 1);
   for (const { close } of good) await close();
-  await (await open(listStore(bad.store.disk))).call("c");
-  await assert.rejects(operator.saveSnapshot(3_000), { code: "DEADLINE" });
-  assert.deepEqual(await readAnew(), ["a", "b", "c"]);
+  const alone = await open(listStore(bad.store.disk));
+  await assert.rejects(alone.call("c", { timeoutMs: 2_000 }), { code: "DEADLINE", outcome: "not-applied" });
+  await assert.rejects(operator.saveSnapshot(3_000), { code: "REFUSED" });
+  assert.deepEqual([await readAnew(), bad.store.disk.list], [["a", "b"], ["rotten"]]);
 });
 
 test("a store does not vote again at a marker after each restart", async (t) => {
@@ -113,13 +114,13 @@ test("a store does not vote again at a marker after each restart", async (t) => 
   const [bad, good] = await openWithRot();
   await good.compare();
   for (const { close } of [bad, good]) await close();
-  warnings.length = 0;
   for (const { store } of [bad, bad, bad, good]) {
+    warnings.length = 0;
     const { close } = await open(listStore(store.disk));
     await world.sleep(1_000);
     await close();
   }
-  assert.doesNotMatch(warnings.join(), /outvoted/u);
+  assert.doesNotMatch(warnings.join(), /outvoted/u, "the last replica is the good one");
 });
 
 test("a replica that stands still does not keep the others from saving", async (t) => {

@@ -190,7 +190,8 @@ test("compare awaits a replica that has just loaded a snapshot", async (t) => {
 test("a store that breaks its contract gets a clear error, and a replica ends with its connection", async (t) => {
   const { open } = await start(t);
   await assert.rejects(open({ ...listStore(), load: undefined }), /both "save" and "load"/u);
-  await assert.rejects(open({ ...listStore(), open: () => 7 }), /"open" must return the position/u);
+  for (const position of [7, undefined, null])
+    await assert.rejects(open({ ...listStore(), open: () => position }), /"open" must return the position/u);
   await assert.rejects((await open({ ...listStore(), apply: () => [] })).call("a"), /one result for each/u);
   const { client, barrier, call, ended } = await open();
   await assert.rejects(call("a", { expectedEnd: 0 }), { code: "BAD_OPTION", message: /expectedEnd/u });
@@ -260,8 +261,6 @@ test("mistakes of a store that show without further calls are reported", async (
 
   const hasty = await open({ ...listStore(), load: () => undefined });
   await assert.rejects(hasty.barrier(), { code: "HALTED", message: /before it had read its stream/u });
-  await open({ ...listStore(), open: () => undefined });
-  assert.match(warnings.at(-1), /"open" has returned nothing/u);
 });
 
 test("a store with data of its own is refused until it is seeded, and a seed may be repeated", async (t) => {

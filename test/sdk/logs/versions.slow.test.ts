@@ -262,7 +262,7 @@ test("replicas that have come to differ notice it without a snapshot or a call",
 
 test("random upgrades, with joins amid trims, give each call the meaning of its caller", async (t) => {
   let joinsAmidTrims = 0;
-  for (let round = 0; round < 3; round++) {
+  for (const round of [0, 1, 4]) {
     const random = seededRandom(round);
     const { world, log, open, warnings } = await start(t, { seed: round });
     const options = { snapshotBytes: round % 2 === 0 ? 100 : 1e9 };

@@ -6,17 +6,21 @@
  * 3. A store that is empty, or that a seed has superseded, loads the newest snapshot.
  * 4. It follows the log from the position of the store, and gives it each batch. A batch ends where a digest is due.
  * 5. If the next entry was trimmed, announces a seed, or needs another engine, the store loads a snapshot, and it follows from there.
+ * 6. If the store is outvoted, it stands still, until a snapshot of the majority replaces it.
  *
  * Invariants:
  * - The store gets each command once and in order, be it by `apply` or within a snapshot, unless an operator has skipped it.
  * - An outage never ends it. Once the replica has ended, no further batch begins.
  */
-import { hasCode, lacksRight, QuorateError, reasonOf } from "@quorate/base";
+import { forwardAbort, hasCode, lacksRight, QuorateError, reasonOf } from "@quorate/base";
 import { LOG_START, type Place, type StoredEntry } from "../logs/entries.ts";
 import { followLog } from "../logs/follow.ts";
+import { PeerCheck } from "./doubts/peer-check.ts";
+import { Repair } from "./doubts/repair.ts";
 import type { GuardedStore } from "./local/guarded-store.ts";
 import { Pacer } from "./local/pacer.ts";
 import { must, ReplicaState } from "./local/replica-state.ts";
+import { Standing } from "./local/standing.ts";
 import { Stops } from "./local/stops.ts";
 import { StoreLineage } from "./local/store-lineage.ts";
 import { FailedCommands } from "./shared/failed-commands.ts";
@@ -56,6 +60,8 @@ export interface FeederListener<Result> {
 
 export class StoreFeeder<Command, Result> {
   readonly state: ReplicaState;
+  readonly standing: Standing;
+  readonly comparer: Comparer;
   /** Null for a store without an engine. */
   readonly witness: Witness | null;
   /** Unlike the place of the store, this passes markers too. */
@@ -70,16 +76,19 @@ export class StoreFeeder<Command, Result> {
   readonly #stops: Stops;
   readonly #lineage: StoreLineage;
   readonly #reporter: Reporter;
-  readonly #comparer: Comparer;
   readonly #keeper: SnapshotKeeper;
   readonly #loader: SnapshotLoader;
   readonly #auditor: Auditor;
   readonly #handover: Handover;
   readonly #failedCommands: FailedCommands;
+  readonly #peerCheck: PeerCheck;
+  readonly #repair: Repair;
+  /** Ends the present `follow`. */
+  #following = new AbortController();
   /** Where a store had failed before this replica started. */
   #halt: Halt | null = null;
-  /** The store may have voted at the markers up to this entry before. */
-  #endAtStart = 0;
+  /** What this replica has found before its first report. */
+  #atStart = { end: 0, hadData: false, auditId: "" };
   #hasHeardOrders = false;
   #wasDenied = false;
 
@@ -91,6 +100,7 @@ export class StoreFeeder<Command, Result> {
   ) {
     this.state = new ReplicaState(keys.signal);
     store.obey(this.state);
+    this.standing = new Standing((store.custody?.flaw() ?? null) !== null);
     this.place = store.place;
     this.#stops = new Stops(this.state);
     this.#keys = keys;
@@ -108,17 +118,47 @@ export class StoreFeeder<Command, Result> {
       keys,
       store,
       state: this.state,
+      standing: this.standing,
       stops: this.#stops,
       id: this.#reporter.id,
+      isReadOnly: () => this.#isReadOnly,
       warn: (what) => listener.warn(what),
       warnOfWrite: (what, error) => this.#warnOfWrite(what, error),
     };
-    this.#comparer = new Comparer(parts);
-    this.#keeper = new SnapshotKeeper(parts, this.#comparer, snapshotBytes);
-    this.#loader = new SnapshotLoader(parts, this.#lineage, this.#comparer, this.#reporter);
-    this.#auditor = new Auditor(parts, this.#comparer, this.#keeper);
-    this.witness = store.versions && new Witness(parts, this.#lineage, this.#reporter, this.#comparer);
-    this.#handover = new Handover(parts, this.#reporter, this.#auditor, new OutcomeReader(keys, this.#lineage));
+    this.comparer = new Comparer(parts);
+    this.#keeper = new SnapshotKeeper(parts, this.comparer, snapshotBytes);
+    this.#loader = new SnapshotLoader(parts, this.#lineage, this.comparer, this.#reporter);
+    this.#auditor = new Auditor(parts, this.comparer, this.#keeper);
+    this.witness = store.versions && new Witness(parts, this.#lineage, this.#reporter);
+    this.#handover = new Handover(
+      parts,
+      this.#reporter,
+      this.comparer,
+      this.#auditor,
+      new OutcomeReader(keys, this.#lineage),
+    );
+    this.#peerCheck = new PeerCheck(parts, this.comparer, this.#auditor);
+    this.#repair = new Repair(parts, this.#lineage);
+    this.#obeyStanding();
+  }
+
+  get #isReadOnly(): boolean {
+    return this.#reporter.refusal?.code === "DENIED";
+  }
+
+  #obeyStanding(): void {
+    const [store, standing] = [this.#store, this.standing];
+    store.custody?.obey({
+      findDoubt: () => standing.explanation,
+      isCalling: () => store.isCalled,
+      isSuspect: () => standing.isSuspect,
+      suspect: () => standing.suspect(store.place.index),
+    });
+    standing.onChange(() => {
+      if (standing.isOutvoted) this.#following.abort(null);
+      this.#reporter.noteChange();
+      if (this.state.isOnLog) this.#keeper.saveIfDue();
+    });
   }
 
   /** Resolves when the replica has ended, and its store is closed. Only closing the store can make it reject. */
@@ -137,12 +177,14 @@ export class StoreFeeder<Command, Result> {
       this.#auditor.noteApplied([], this.#lineage.isSeeded);
       spawn(this.#keeper.watchSpace());
       spawn(this.#auditor.run(() => this.#reporter.refusal === null));
-      while (!signal.aborted) await this.#follow();
+      spawn(this.#peerCheck.run());
+      while (!signal.aborted) await (this.standing.isOutvoted ? this.#load() : this.#follow());
     } catch (error) {
       // The replica ends only after the note, so that its next start finds it.
       this.#listener.failed(signal.aborted ? error : await noteFailedApply(this.#keys, error));
     }
     await Promise.all([...background, this.#keeper.saving]);
+    await this.#repair.leave();
     await Promise.all([this.#store.close(), this.#leave()]);
   }
 
@@ -161,9 +203,15 @@ export class StoreFeeder<Command, Result> {
     const [store, lineage, { log, persist }] = [this.#store, this.#lineage, this.#keys];
     await lineage.check(store.position);
     if (lineage.isSuperseded(store.position)) this.place = LOG_START;
-    this.#halt = await readHalt(this.#keys);
+    const [halt, end, audit] = await Promise.all([
+      readHalt(this.#keys),
+      persist((options) => log.end(options)),
+      this.#keys.read<Comparison>(KEY.auditOrder),
+    ]);
+    this.#halt = halt;
+    this.#atStart = { end: end.index, hadData: this.place.index > 0, auditId: audit?.id ?? "" };
     await this.#loader.checkLastLoad();
-    if (this.place.index > 0) this.#endAtStart = (await persist((options) => log.end(options))).index;
+    if (this.place.index > 0) await this.#repair.recall();
     this.#stops.pass(this.place.index);
     const refusal = await findRefusal(this.#register());
     this.#keys.signal.throwIfAborted();
@@ -172,10 +220,24 @@ export class StoreFeeder<Command, Result> {
         `could not register its store, so others may trim the entries that it needs: ${refusal.message}`,
       );
     await Promise.all([this.#reporter.flush(), findRefusal(succeedHalted(this.#keys, store.place.index))]);
+    await this.#rebuildIfUnverifiable();
     await this.witness?.start();
     this.state.enter("following");
     this.#listener.started();
     return refusal;
+  }
+
+  /** A replica that may only read cannot order an audit. So it rebuilds data that another program has opened. */
+  async #rebuildIfUnverifiable(): Promise<void> {
+    const store = this.#store;
+    if (!this.#isReadOnly || store.custody?.flaw() !== "touched") return;
+    if ((await this.comparer.listVoters()).size === 0) return;
+    this.#listener.warn("may not write, so it cannot compare its data. It sets them aside, and rebuilds them.");
+    await store.setAside();
+    store.position = "";
+    this.place = LOG_START;
+    this.#stops.pass(0);
+    this.standing.noteLoaded();
   }
 
   async #registerLater(): Promise<void> {
@@ -201,11 +263,11 @@ export class StoreFeeder<Command, Result> {
       this.witness && this.#keys.readText(KEY.observeOrder),
     ]);
     this.witness?.hear(observation !== null);
-    if (this.#reporter.refusal?.code !== "DENIED") {
-      if (comparison !== null) this.#comparer.hear(comparison, !this.#hasHeardOrders);
+    if (comparison !== null) this.comparer.hear(comparison, !this.#hasHeardOrders);
+    this.#auditor.hear(audit, audit?.id === this.#atStart.auditId);
+    if (!this.#isReadOnly) {
       this.#keeper.hear(order);
       this.#keeper.need("others", need ?? 0);
-      this.#auditor.hear(audit, !this.#hasHeardOrders);
     }
     this.#hasHeardOrders = true;
     await this.#lineage.refresh();
@@ -213,7 +275,10 @@ export class StoreFeeder<Command, Result> {
   }
 
   async #follow(): Promise<void> {
-    const { log, signal } = this.#keys;
+    const { log } = this.#keys;
+    this.#following = new AbortController();
+    const { signal } = this.#following;
+    const disconnect = forwardAbort([this.#keys.signal], this.#following);
     try {
       for await (const entries of followLog(log, this.place, signal)) {
         await this.#lineage.confirmOrigin();
@@ -234,6 +299,8 @@ export class StoreFeeder<Command, Result> {
       }
     } catch (error) {
       if (!hasCode(error, "TRIMMED") || !(await this.#load())) throw error;
+    } finally {
+      disconnect();
     }
   }
 
@@ -272,9 +339,10 @@ export class StoreFeeder<Command, Result> {
     const { clock } = this.#keys.log.connection;
     const beganMs = clock.nowMs();
     const applying = isMarker(first) || isSkipped ? null : this.#store.apply(batch, this.#lineage.at, plan);
-    if (isMarker(first) && readMarker(first) === null && this.#store.hasDigest)
-      this.lastComparison = this.#comparer.compareAt(first, first.index <= this.#endAtStart);
+    const isCompared = isMarker(first) && readMarker(first) === null && this.#store.hasDigest;
+    const reviewing = isCompared ? this.#compareAt(first) : null;
     this.#stops.pass(last.index);
+    if (reviewing !== null) await reviewing;
     if (isSkipped) this.#listener.skipped(first);
     if (applying !== null) {
       const results = await applying;
@@ -289,11 +357,18 @@ export class StoreFeeder<Command, Result> {
     this.#advance(batch);
   }
 
+  /** Returns the review of an old marker. Its votes are stored already, so no barrier may pass it before their count. */
+  #compareAt(marker: Place): Promise<unknown> | null {
+    const { end, hadData } = this.#atStart;
+    const age = marker.index > end ? "new" : hadData ? "revisited" : "replayed";
+    this.lastComparison = this.comparer.compareAt(marker, age);
+    // The comparer warns of the error.
+    return age === "new" ? null : this.lastComparison.done.catch(() => undefined);
+  }
+
   /** Returns false if no snapshot is ahead. It throws instead if only a snapshot can give the store its state. */
   async #load(): Promise<boolean> {
-    this.state.enter("loading");
-    this.#stops.endDue();
-    const isLoaded = await this.#loader.load(this.place);
+    const isLoaded = await (this.standing.isOutvoted ? this.#replaceOutvoted() : this.#loadAhead());
     if (!isLoaded && this.#lineage.isSuperseded(this.#store.position)) {
       const why = this.#store.hasSnapshots
         ? `no snapshot of it is whole. Repeat the seed with replace: true. Or, while a replica with the data runs: ${this.#keys.command("snapshot")}`
@@ -303,11 +378,36 @@ export class StoreFeeder<Command, Result> {
     }
     this.state.enter("following");
     if (isLoaded) this.loadedTo = this.#store.place.index;
-    this.#stops.pass(isLoaded ? this.loadedTo : this.place.index);
+    // An outvoted store may get a snapshot of its own entry, after its replica has passed markers.
+    const place = isLoaded && this.loadedTo >= this.place.index ? this.#store.place : this.place;
+    if (isLoaded) this.standing.noteLoaded();
+    this.#stops.pass(place.index);
     // Comparisons leave out a replica that reports a load, so that report must be replaced before a barrier can pass.
     if (this.#reporter.reportedState === "loading") await this.#reporter.flush();
-    if (isLoaded) this.#advance([this.#store.place]);
+    if (isLoaded) this.#advance([place]);
     return isLoaded;
+  }
+
+  #loadAhead(): Promise<boolean> {
+    this.state.enter("loading");
+    this.#stops.endDue();
+    return this.#loader.load(this.place);
+  }
+
+  async #replaceOutvoted(): Promise<true> {
+    this.state.enter("outvoted");
+    this.#stops.endDue();
+    // The writer of the snapshot must not await the vote of this replica.
+    await this.#reporter.flush();
+    await this.#repair.begin();
+    for (; ; this.state.enter("outvoted")) {
+      const snapshot = await this.#repair.awaitSnapshot();
+      await this.#repair.setAside();
+      this.state.enter("loading");
+      if (await this.#loader.load(LOG_START, snapshot)) break;
+    }
+    this.#repair.finish();
+    return true;
   }
 
   #advance(places: readonly Place[]): void {
@@ -330,13 +430,16 @@ export class StoreFeeder<Command, Result> {
 
   #describe(): ReplicaReport {
     const { position, hasSnapshots, hasDigest, digestVersion, versions } = this.#store;
+    const { name, isSuspect, isOutvoted } = this.standing;
+    const standing = name === "outvoted" || name === "contested" ? name : "following";
     return {
       owner: this.#keys.log.connection.owner,
-      state: this.state.current === "loading" ? "loading" : this.#comparer.isOutvoted ? "outvoted" : "following",
+      state: this.state.current === "loading" ? "loading" : standing,
+      isSuspect,
       index: Math.max(this.place.index, this.loadedTo),
       position,
       hasSnapshots,
-      digestVersion: hasDigest ? digestVersion : null,
+      digestVersion: hasDigest && !isOutvoted ? digestVersion : null,
       holds: this.#loader.holds,
       audits: true,
       awaitsSnapshot: this.state.current === "awaiting-snapshot",

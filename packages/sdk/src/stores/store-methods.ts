@@ -109,6 +109,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
         throw new QuorateError("BAD_OPTION", "not-applied", message);
       }
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
+      guarded.versions?.requireData?.();
       await guarded.open();
       try {
         const isEmpty =

@@ -5,6 +5,7 @@
  * - Nothing is appended before the position of the store is checked.
  * - A call returns only what `apply` has returned for its own entry. No error calls an appended command not applied,
  *   unless an operator has skipped it.
+ * - While the store is in doubt, calls and barriers wait. A result that was computed before a repair is never returned.
  */
 import { type Code, hasCode, QuorateError, reasonOf, warn } from "@quorate/base";
 import { limitWait, pause, shareTimeLimit } from "@quorate/client";
@@ -25,9 +26,18 @@ import { CallGate } from "./versions/call-gate.ts";
 
 export type AppendEntry = (entry: Uint8Array, options: LatchOptions, reservation?: Reservation) => Promise<number>;
 
+/** What a request awaits before it appends. A comparison needs no `trust`, because it may end a doubt. */
+type Need = "start" | "trust";
+
 interface Wait {
   readonly index: number;
   end(error: QuorateError | null): void;
+}
+
+interface OpenCall<Result> {
+  readonly remaining: () => CallOptions;
+  resolve(result: Result | Promise<Result>): void;
+  reject(error: QuorateError): void;
 }
 
 export class RunningReplica<Command, Result> {
@@ -46,13 +56,12 @@ export class RunningReplica<Command, Result> {
   readonly #warn: (what: string) => void;
   readonly #running: Promise<void>;
   /** The open calls, by their tags. */
-  readonly #calls = new Map<
-    string,
-    { resolve(result: Result | Promise<Result>): void; reject(error: QuorateError): void }
-  >();
+  readonly #calls = new Map<string, OpenCall<Result>>();
   readonly #waits = new Set<Wait>();
   /** The open barriers. Each learns of every batch. */
   readonly #barriers = new Set<(entries: readonly Place[]) => void>();
+  /** These wait for the start, or for the end of a doubt. */
+  readonly #held = new Set<() => void>();
   #endStart!: () => void;
   #startWaits = 0;
 
@@ -87,9 +96,8 @@ export class RunningReplica<Command, Result> {
         warn(error as Error);
       }
     };
-    if (store.hasOmittedPosition)
-      this.#warn('takes its store for empty, because "open" has returned nothing. Return the saved position, or "".');
     this.#feeder = new StoreFeeder(keys, store, this.#listen(), options);
+    this.#feeder.standing.onChange(() => this.#releaseHeld());
     this.#running = this.#feeder.run();
     this.#running.catch((error: unknown) => this.#warn(`could not close its store: ${reasonOf(error)}`));
   }
@@ -97,9 +105,10 @@ export class RunningReplica<Command, Result> {
   async call(command: Command, options: CallOptions = {}): Promise<Result> {
     this.#versions?.checkCall?.(command);
     const tag = tagOfCall(this.#log.connection.newId(), this.#versions);
-    const applied = new Promise<Result>((resolve, reject) => this.#calls.set(tag, { resolve, reject }));
+    const remaining = this.#limitTime(options);
+    const applied = new Promise<Result>((resolve, reject) => this.#calls.set(tag, { remaining, resolve, reject }));
     try {
-      const passed = this.#send(command, encodeLogValue(command, tag), options);
+      const passed = this.#send(command, encodeLogValue(command, tag), options, remaining);
       return await Promise.race([
         applied,
         passed.then(
@@ -115,7 +124,7 @@ export class RunningReplica<Command, Result> {
   async barrier(options: CallOptions = {}): Promise<void> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
-    if (this.#isChecking) await this.#awaitStart(remaining());
+    if (this.#isChecking) await this.#awaitStart(remaining(), "start");
     const before = this.#place;
     let end: Place | null = null;
     // After a restore, the store may pass the index of the end with entries that the log has lost.
@@ -134,16 +143,17 @@ export class RunningReplica<Command, Result> {
     const { index, revision } = end;
     if (index < before.index || passed.some((own) => own.index === index && own.revision !== revision))
       throw this.#haltForChange();
+    if (this.#mayBeInDoubt) await this.#awaitTrust(remaining);
   }
 
   async compare(options: CallOptions = {}): Promise<StoreComparison> {
     if (!this.#hasDigest) throw new QuorateError("BAD_OPTION", "not-applied", 'compare: the store has no "digest".');
     const remaining = this.#limitTime(options);
-    if (this.#isChecking) await this.#awaitStart(remaining());
-    let index = await this.#appendAndWait(encodeMarker(null), { ...options, ...remaining() });
+    if (this.#isChecking) await this.#awaitStart(remaining(), "start");
+    let index = await this.#appendAndWait(encodeMarker(null), { ...options, ...remaining() }, "start");
     // The store may have passed the marker within a snapshot.
     while ((this.#feeder.lastComparison?.index ?? 0) < index)
-      index = await this.#appendAndWait(encodeMarker(null), remaining());
+      index = await this.#appendAndWait(encodeMarker(null), remaining(), "start");
     const { found, done } = this.#feeder.lastComparison!;
     const { timeoutMs = 0, signal } = remaining();
     const late = (code: Code, why: string): Error => new QuorateError(code, "applied", `compare has ended: ${why}.`);
@@ -178,40 +188,95 @@ export class RunningReplica<Command, Result> {
 
   /** An empty store has no position to check. Later calls must not overtake those that still wait. */
   get #mustAwaitStart(): boolean {
-    return this.#startWaits > 0 || (this.#isChecking && this.#place.index > 0);
+    return this.#startWaits > 0 || (this.#isChecking && this.#place.index > 0) || this.#feeder.standing.isInDoubt;
+  }
+
+  get #mayBeInDoubt(): boolean {
+    return this.#feeder.standing.isInDoubt || this.#feeder.comparer.hasOpenCount;
   }
 
   /** The store may belong to another cluster, which is then the one that its callers mean. */
-  async #awaitStart({ timeoutMs = 0, signal }: CallOptions): Promise<void> {
-    const late = (code: Code, why: string): Error =>
-      new QuorateError(code, "not-applied", `${this.#subject} could not yet check its position in the log: ${why}.`);
+  async #awaitStart(limits: CallOptions, need: Need): Promise<void> {
     this.#startWaits += 1;
     try {
-      await limitWait(this.#log.connection.clock, timeoutMs, signal, this.started, late);
+      await (need === "trust" ? this.#hold(limits) : this.#limitWait(limits, this.started));
     } finally {
       this.#startWaits -= 1;
     }
     this.ended.throwIfAborted();
   }
 
+  /** Resolves when no vote that is stored now speaks against the store. */
+  async #awaitTrust(remaining: () => CallOptions): Promise<void> {
+    const { comparer, standing } = this.#feeder;
+    if (comparer.hasOpenCount) await this.#limitWait(remaining(), comparer.recount());
+    while (standing.isInDoubt && !this.ended.aborted) await this.#hold(remaining());
+    this.ended.throwIfAborted();
+  }
+
+  /** Holds end in the order in which they have begun. */
+  async #hold(limits: CallOptions): Promise<void> {
+    let release!: () => void;
+    const released = new Promise<void>((resolve) => (release = resolve));
+    this.#held.add(release);
+    this.#releaseHeld();
+    await this.#limitWait(limits, released).finally(() => this.#held.delete(release));
+  }
+
+  #releaseHeld(): void {
+    if (!this.ended.aborted && (this.#isChecking || this.#feeder.standing.isInDoubt)) return;
+    for (const release of this.#held) release();
+    this.#held.clear();
+  }
+
+  #limitWait({ timeoutMs = 0, signal }: CallOptions, work: Promise<void>): Promise<void> {
+    return limitWait(this.#log.connection.clock, timeoutMs, signal, work, (code, why) => {
+      const what = this.#isChecking
+        ? "could not yet check its position in the log"
+        : "could not yet vouch for its data";
+      return new QuorateError(code, "not-applied", `${this.#subject} ${what}: ${why}.${this.#explainDoubt()}`);
+    });
+  }
+
+  #explainDoubt(): string {
+    const { explanation } = this.#feeder.standing;
+    return explanation === null ? "" : ` It answers nothing, because ${explanation}.`;
+  }
+
+  /** Returns the result of the entry `index` once the store is beyond doubt. */
+  async #vouchFor(result: Result, index: number, remaining: () => CallOptions): Promise<Result> {
+    const { repairCount } = this.#feeder.standing;
+    await this.#awaitTrust(remaining).catch((error: QuorateError) => {
+      throw withOutcome(error, error.code === "LOG_CHANGED" ? "unknown" : "applied");
+    });
+    if (this.#feeder.standing.repairCount === repairCount) return result;
+    const message = `The call was applied as entry ${index}. ${this.#subject} has computed its result from data that were in doubt, and has since replaced them.`;
+    throw new QuorateError("RESULT_LOST", "applied", message, { index });
+  }
+
   #limitTime(options: CallOptions): () => CallOptions {
     return shareTimeLimit(this.#log.connection.clock, callOptionsOf(options), this.#log.connection.defaultTimeoutMs);
   }
 
-  #send(command: Command, entry: Uint8Array, options: CallOptions): Promise<number> {
-    if (this.#gate === null) return this.#appendAndWait(entry, options);
-    const remaining = this.#limitTime(options);
+  #send(command: Command, entry: Uint8Array, options: CallOptions, remaining: () => CallOptions): Promise<number> {
+    if (this.#gate === null) return this.#appendAndWait(entry, options, "trust");
     // Otherwise later appends of the connection would overtake a call that waits at the gate.
     const reservation = this.#gate.isOpenFor(command) && !this.#mustAwaitStart ? undefined : this.#appender().reserve();
-    const send = (): Promise<number> => this.#appendAndWait(entry, { ...options, ...remaining() }, reservation);
+    const send = (): Promise<number> =>
+      this.#appendAndWait(entry, { ...options, ...remaining() }, "trust", reservation);
     return this.#gate.pass(command, remaining, send).finally(reservation?.cancel);
   }
 
-  async #appendAndWait(entry: Uint8Array, options: CallOptions, reservation?: Reservation): Promise<number> {
+  async #appendAndWait(
+    entry: Uint8Array,
+    options: CallOptions,
+    need: Need,
+    reservation?: Reservation,
+  ): Promise<number> {
     this.ended.throwIfAborted();
     const remaining = this.#limitTime(options);
     const isDelayed = this.#mustAwaitStart;
-    if (isDelayed) await this.#awaitStart(remaining());
+    if (isDelayed) await this.#awaitStart(remaining(), need);
     const before = this.#place;
     const index = await this.#append(entry, isDelayed ? { ...options, ...remaining() } : options, reservation);
     if (index <= before.index) throw withOutcome(this.#haltForChange(), "unknown");
@@ -244,20 +309,26 @@ export class RunningReplica<Command, Result> {
     });
     this.#waits.add(wait);
     await limitWait(this.#log.connection.clock, timeoutMs, signal, reached, (code, why) => {
-      const message = `${this.#subject} is at entry ${this.#place.index}, and the wait for entry ${index} has ended: ${why}.`;
+      const message = `${this.#subject} is at entry ${this.#place.index}, and the wait for entry ${index} has ended: ${why}.${this.#explainDoubt()}`;
       return new QuorateError(code, "not-applied", message, { index });
     }).finally(() => this.#waits.delete(wait));
   }
 
   #listen(): FeederListener<Result> {
     return {
-      started: () => this.#endStart(),
+      started: () => {
+        this.#endStart();
+        this.#releaseHeld();
+      },
       isOwnCall: ({ tag }) => this.#calls.has(tag),
       applied: (entries, results) => {
         const isRejected = this.#versions !== null && this.#versions.lastOutcome() === this.#versions.codes.rejected;
-        for (const [offset, { tag }] of entries.entries()) {
-          const result = results[offset] as Result;
-          this.#calls.get(tag)?.resolve(isRejected ? this.#awaitPublication().then(() => result) : result);
+        for (const [offset, { index, tag }] of entries.entries()) {
+          const call = this.#calls.get(tag);
+          if (call === undefined) continue;
+          const computed = results[offset] as Result;
+          const result = this.#mayBeInDoubt ? this.#vouchFor(computed, index, call.remaining) : computed;
+          call.resolve(isRejected ? Promise.all([result, this.#awaitPublication()]).then(([each]) => each) : result);
           this.#calls.delete(tag);
         }
       },
@@ -294,6 +365,7 @@ export class RunningReplica<Command, Result> {
     if (this.ended.aborted) return;
     this.#stop.abort(reason);
     this.#endStart();
+    this.#releaseHeld();
     for (const wait of this.#waits) wait.end(reason);
     if (reason.code !== "CLOSED") this.#warn(`has stopped with ${reason.code}. ${reason.message}`);
   }

@@ -1,5 +1,5 @@
 /**
- * Refuses SQL with a parameter that has no value, which SQLite would bind as NULL.
+ * Refuses SQL with a parameter that has no value, which SQLite would bind as NULL, or with a text that would be cut.
  *
  * `node:sqlite` does not expose the parameters of a statement, and a caller's file may lack the tables to prepare it. So this
  * numbers them as SQLite's tokenizer does. It runs only in the caller's process: stored commands replay unchanged.
@@ -19,6 +19,12 @@ export function requireValues(sql: string, values: SqlValues | null): void {
   const [listedCount, named] = Array.isArray(values) ? [values.length, {}] : [0, values ?? {}];
   const missing = findMissing(sql, listedCount, named);
   if (missing !== null) throw missingError(missing, values === null);
+  // Some releases of Node read a text only up to a NUL, and so do SQLite's own functions.
+  for (const [key, value] of Object.entries(values ?? {})) {
+    if (typeof value !== "string" || !value.includes("\0")) continue;
+    const message = `The text at ${JSON.stringify(key)} of the values has a NUL character. Remove it, or pass the text as bytes.`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
 }
 
 /** For `query` of a store, which takes both kinds of values. */

@@ -13,6 +13,7 @@ import { PRIVATE_FILE_MODE, QuorateError, reasonOf } from "@quorate/base";
 import { findSimulation } from "@quorate/server/connect";
 import { removeSeal, syncFolderOf } from "./seal.ts";
 import { placeDatabase, writeInRun } from "./simulated.ts";
+import type { FileKeeper } from "./store.ts";
 
 const COMPACT = `
   const { source, target } = process.getBuiltinModule("node:worker_threads").workerData;
@@ -23,7 +24,8 @@ const COMPACT = `
     db.close();
   }`;
 
-export async function writeBackup(save: () => Iterable<Uint8Array>, name: string): Promise<void> {
+export async function writeBackup(keeper: FileKeeper, name: string): Promise<void> {
+  const [{ save }, original] = [keeper.store, keeper.file];
   const simulation = findSimulation();
   const path = simulation === undefined ? resolve(name) : placeDatabase(simulation, name);
   requireUnused(path);
@@ -45,6 +47,7 @@ export async function writeBackup(save: () => Iterable<Uint8Array>, name: string
     } finally {
       await file.close();
     }
+    keeper.requireTrust(original);
     requireUnused(path);
     removeSeal(path);
     renameSync(target, path);

@@ -28,9 +28,9 @@ import { type Checkpoint, readPages } from "./pages.ts";
 import { checksumOf, readSeal, removeSeal, writeSeal } from "./seal.ts";
 import type { SlowCommands } from "../commands/slow-commands.ts";
 import type { SqlCommandResult } from "../types.ts";
-import { isFromOtherVersion, recordVersion } from "../versions/engine.ts";
+import { isFromOtherVersion, ownEngine, recordVersion } from "../versions/engine.ts";
 import { findChangedMeaning } from "../old-logs/changed-meaning.ts";
-import { Suspicions } from "../versions/suspicions.ts";
+import { NOTE, Suspicions } from "../versions/suspicions.ts";
 import { Verifier } from "../versions/verifier.ts";
 
 const READ_PRAGMAS = [...SCHEMA_PRAGMAS, "table_list", "integrity_check"];
@@ -38,8 +38,8 @@ const REFUSED_IN_READS: readonly number[] = [ACTION.transaction, ACTION.savepoin
 
 export class DatabaseFile {
   position = "";
-  /** Whether the file differs from its seal. Such a file may only be closed. */
-  readonly hasChanged: boolean;
+  /** Whether the file differs from its seal, or is condemned. Such a file may only be closed. */
+  hasChanged: boolean;
   readonly suspicions: Suspicions = new Suspicions();
   readonly #path: string;
   readonly #slow: SlowCommands;
@@ -125,7 +125,7 @@ export class DatabaseFile {
   setPosition(position: string): void {
     this.#write((executor) => executor.setPosition(position));
     // A seed defines the data of all replicas.
-    this.suspicions.take();
+    this.suspicions.dismiss();
     this.position = position;
   }
 
@@ -176,14 +176,21 @@ export class DatabaseFile {
     if (busy !== 0) throw new Error(`another connection of this process reads ${this.#path}. Close it`);
   }
 
+  /** Its data are wrong, or cannot be verified. Without a seal, the next start doubts them too. */
+  condemn(): void {
+    this.hasChanged = true;
+    removeSeal(this.#path);
+  }
+
   /** Only `close` may follow. */
-  seal(): void {
-    if (!this.#needsSeal || this.position === "" || this.#noteForeignWrite()) return;
+  seal(isSuspect: boolean): void {
+    if (this.hasChanged || !this.#needsSeal || this.position === "" || this.#noteForeignWrite()) return;
     this.emptyWal();
     writeSeal(this.#path, {
       position: this.position,
       checksum: checksumOf(this.#descriptor),
-      note: this.suspicions.note,
+      note: this.suspicions.toNote(isSuspect),
+      engine: ownEngine(),
     });
   }
 
@@ -207,14 +214,16 @@ export class DatabaseFile {
     }
     this.#dataVersion = this.#readDataVersion();
     this.#needsSeal = seal === null;
-    if (this.position !== "" && isFromOtherVersion(this.#descriptor)) this.suspicions.raise({ kind: "other-engine" });
+    const isFromOtherEngine = isFromOtherVersion(this.#descriptor) || (seal?.engine || ownEngine()) !== ownEngine();
+    if (this.position !== "" && isFromOtherEngine) this.suspicions.raise({ kind: "other-engine" });
     if (seal?.position !== this.position) {
       // A replica leaves a seal if it closes, and a WAL if it is killed.
-      const isTouched = this.position !== "" && !hadWal && valueOf(this.#writer, "PRAGMA journal_mode") === "wal";
-      this.suspicions.restore(isTouched ? "touched" : "unverified", this.#path);
+      const isTouched = !hadWal && valueOf(this.#writer, "PRAGMA journal_mode") === "wal";
+      const note = isTouched ? NOTE.touched : NOTE.doubted;
+      this.suspicions.restore(this.position === "" ? NOTE.unaudited : note, this.#path);
       return false;
     }
-    this.suspicions.restore(seal.note ?? "", this.#path);
+    this.suspicions.restore(seal.note ?? NOTE.none, this.#path);
     const walBytes = statSync(`${this.#path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
     return walBytes > 0 || seal.checksum !== checksumOf(this.#descriptor);
   }

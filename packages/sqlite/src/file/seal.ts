@@ -23,19 +23,21 @@ export interface Seal {
   readonly checksum: string;
   /** See `Suspicions`. */
   readonly note?: string;
+  /** That of the process that has closed the file. 0.8.0 neither writes nor reads it. */
+  readonly engine?: string;
 }
 
 export const sealPathOf = (path: string): string => `${path}.checksum`;
 
 export function readSeal(path: string): Seal | null {
   if (!existsSync(sealPathOf(path))) return null;
-  const [checksum = "", position = "", note = ""] = readFileSync(sealPathOf(path), "utf8").split("\n");
-  return { position, checksum, note };
+  const [checksum = "", position = "", note = "", engine = ""] = readFileSync(sealPathOf(path), "utf8").split("\n");
+  return { position, checksum, note, engine };
 }
 
-export function writeSeal(path: string, { position, checksum, note = "" }: Seal): void {
+export function writeSeal(path: string, { position, checksum, note = "", engine = "" }: Seal): void {
   const draft = `${sealPathOf(path)}.new`;
-  writeFileSync(draft, `${checksum}\n${position}\n${note}\n`, { flush: true, mode: PRIVATE_FILE_MODE });
+  writeFileSync(draft, `${checksum}\n${position}\n${note}\n${engine}\n`, { flush: true, mode: PRIVATE_FILE_MODE });
   renameSync(draft, sealPathOf(path));
 }
 

@@ -1,14 +1,23 @@
 /**
  * The store: it opens, replaces and closes its database file.
  *
- * A file that has changed since its clean close counts as an empty store. It is renamed only when the cluster's data
- * arrive, so a replica that is refused, or a seed, leaves it where it is.
+ * A file that has changed since its clean close, or is outvoted, counts as an empty store. It is renamed only when the
+ * cluster's data arrive, so a replica that is refused, or a seed, leaves it where it is.
+ *
+ * Invariant: every read goes through `file`, which refuses while the replica is in doubt.
  */
 import { existsSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { argument, PRIVATE_FILE_MODE, QuorateError, reasonOf, sharedByCopies, warn } from "@quorate/base";
-import { type ApplyPlan, type LogEntry, STORE_VERSIONS, type StoreVersions, type Suspicion } from "@quorate/sdk";
+import {
+  type ApplyPlan,
+  type LogEntry,
+  STORE_VERSIONS,
+  type StoreGuard,
+  type StoreVersions,
+  type Suspicion,
+} from "@quorate/sdk";
 import { findSimulation } from "@quorate/server/connect";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
 import { DIGEST_VERSION } from "../versions/digest.ts";
@@ -21,7 +30,8 @@ import { requireMixedValues } from "../commands/parameters.ts";
 import { SlowCommands } from "../commands/slow-commands.ts";
 import { narrow, prepareOne, toArguments } from "../commands/statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "../types.ts";
-import { ownEngine, requireReadableSchema } from "../versions/engine.ts";
+import { requireWholeText } from "../versions/cut-text.ts";
+import { mayBeOwnEngine, ownEngine, requireReadableSchema } from "../versions/engine.ts";
 import { checkCall, FORMAT_MAX, formatOf, hasOutcome } from "../versions/formats.ts";
 
 export const FILE_RULE: argument.ArgumentRule = (file) =>
@@ -83,6 +93,8 @@ export class FileKeeper {
   /** Without symbolic links. */
   #path = "";
   #file: DatabaseFile | null = null;
+  /** Null unless a replica has the store open. */
+  #guard: StoreGuard | null = null;
   #nextPlan: ApplyPlan | null = null;
   #hadChanged = false;
   #scratchFolder: string | null = null;
@@ -105,6 +117,13 @@ export class FileKeeper {
       lastOutcome: () => this.#opened.lastOutcome,
       takeSuspicions: () => this.#takeSuspicions(),
       clearSuspicions: () => this.#file?.suspicions.clearTaken(),
+      custody: {
+        flaw: () => this.#opened.suspicions.flaw,
+        obey: (guard) => (this.#guard = guard),
+        setAside: () => this.#opened.condemn(),
+      },
+      mayBeOwn: mayBeOwnEngine,
+      requireData: () => this.#requireFile(),
     };
     Object.assign(this.store, { [STORE_VERSIONS]: versions });
     this.#slow = new SlowCommands(onWarning);
@@ -121,6 +140,20 @@ export class FileKeeper {
 
   get file(): DatabaseFile {
     if (this.#opened.hasLostWal) this.#regainLock();
+    this.requireTrust(this.#opened);
+    return this.#unchanged;
+  }
+
+  /** Throws unless what was read from `file` may be used. That file may have been closed or replaced since. */
+  requireTrust(file: DatabaseFile): void {
+    const isReplaced = file.hasChanged && file !== this.#file;
+    const doubt = this.#guard?.findDoubt() ?? (isReplaced ? "its data were outvoted meanwhile" : null);
+    if (doubt === null) return;
+    const message = `The replica of ${this.#name} answers nothing, because ${doubt}. A barrier waits until it serves again.`;
+    throw new QuorateError("TOO_STALE", "not-applied", message);
+  }
+
+  get #unchanged(): DatabaseFile {
     if (!this.#opened.hasChanged) return this.#opened;
     const message = `${this.#name} has changed while it was closed, and is not rebuilt yet. Await a barrier first.`;
     throw new QuorateError("TOO_STALE", "not-applied", message);
@@ -135,14 +168,26 @@ export class FileKeeper {
     );
   }
 
-  #open(): string {
+  #locate(): string {
     const simulation = findSimulation();
-    const name = simulation === undefined ? this.#name : placeDatabase(simulation, this.#name);
-    simulation?.atEnd(() => this.#abandon());
+    return simulation === undefined ? this.#name : placeDatabase(simulation, this.#name);
+  }
+
+  /** `open` would create the file. */
+  #requireFile(): void {
+    if (existsSync(this.#locate())) return;
+    const message = `seed: the file ${resolve(this.#name)} does not exist. Check its path. To begin without data, leave out seed.`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
+
+  #open(): string {
+    const name = this.#locate();
+    findSimulation()?.atEnd(() => this.#abandon());
     const path = existsSync(name) ? realpathSync(name) : join(realpathSync(dirname(name)), basename(name));
     if (openPaths.has(path)) throw new Error(`${path} is locked. Close the other replica of this process that uses it`);
     const file = new DatabaseFile(path, this.#slow);
     [this.#path, this.#file, this.#hadChanged] = [path, file, file.hasChanged];
+    this.#guard = null;
     openPaths.add(path);
     try {
       rmSync(`${path}.incoming`, { force: true });
@@ -180,7 +225,8 @@ export class FileKeeper {
     this.#file = null;
     openPaths.delete(this.#path);
     try {
-      if (this.#scratchFolder === null && existsSync(this.#path)) file.seal();
+      if (this.#scratchFolder === null && existsSync(this.#path))
+        file.seal(this.#guard?.isSuspect() ?? file.suspicions.flaw !== null);
     } catch (error) {
       this.#warn(`${this.#path} got no checksum, so its next start cannot check it: ${reasonOf(error)}`);
     } finally {
@@ -201,9 +247,10 @@ export class FileKeeper {
   #regainLock(): void {
     this.#opened.emptyWal();
     this.#replace(() => undefined);
+    this.#guard?.suspect();
     this.#warn(
       `Another program has opened ${this.#path}, because this process had dropped its lock, as copying the file does. ` +
-        "Use backup for copies. If that program has written to the file, stop this replica, and move the file aside.",
+        "Use backup for copies. The replica compares its data with those of the others that run.",
     );
   }
 
@@ -212,7 +259,7 @@ export class FileKeeper {
     if (this.#opened.hasLostWal) this.#regainLock();
     if (!this.#opened.hasChanged) return this.#opened;
     const path = this.#path;
-    const aside = `${path}.changed-${new Date().toISOString().replaceAll(":", "")}`;
+    const aside = nameAside(path);
     return this.#replace(() => {
       if (existsSync(`${path}-wal`)) renameSync(`${path}-wal`, `${aside}-wal`);
       renameSync(path, aside);
@@ -244,7 +291,7 @@ export class FileKeeper {
       syncFolderOf(this.#path);
     }).adopt();
     // The replica checks the digest of a snapshot, but not what it replays afterwards.
-    this.#opened.suspicions.take();
+    this.#opened.suspicions.dismiss();
     this.#opened.suspicions.raise({ kind: "unverified" });
     this.onLoaded?.();
   }
@@ -281,11 +328,24 @@ export class FileKeeper {
     const [named, listed] = isNamed(given[0]) ? [given[0], given.slice(1)] : [{}, given];
     argument.checkArguments("query", { sql: SQL_RULE, values: VALUES_RULE, named: VALUES_RULE }, [sql, listed, named]);
     requireMixedValues(sql, listed.length, named);
-    const statement = prepareOne(this.reader, sql);
+    // A store that wraps this one may read it within its own methods, as for a digest.
+    const { reader } = this.#guard?.isCalling() === true ? this.#unchanged : this.file;
+    const statement = prepareOne(reader, sql);
     statement.setReadBigInts(true);
-    const rows = statement.all(toStoredValues(named), ...toArguments(toStoredValues(listed as SqlValues)));
+    const values = [toStoredValues(named), ...toArguments(toStoredValues(listed as SqlValues))];
+    const rows = statement.all(...values);
+    requireWholeText(reader, statement, values, rows);
     for (const row of rows) for (const [name, value] of Object.entries(row)) row[name] = narrow(value);
     return rows;
+  }
+}
+
+/** The clock may repeat a date, and an earlier copy may be the only one with some write. */
+function nameAside(path: string): string {
+  const dated = `${path}.changed-${new Date().toISOString().replaceAll(":", "")}`;
+  for (let count = 1; ; count++) {
+    const aside = count === 1 ? dated : `${dated}-${count}`;
+    if (!existsSync(aside) && !existsSync(`${aside}-wal`)) return aside;
   }
 }
 

@@ -1,4 +1,4 @@
-/** The version of SQLite in this process, and the one that has last written a file. */
+/** The engine of this process, and the version of SQLite that has last written a file. */
 import { readSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { reasonOf } from "@quorate/base";
@@ -6,16 +6,26 @@ import { type Connection, openConnection, valueOf } from "../driver.ts";
 
 const WRITER_VERSION_OFFSET = 96;
 
-let own: string | undefined;
+let ownSqlite: string | undefined;
+
+/** Node converts the values, and its releases do that differently. The version of SQLite must come first, for `versionOf`. */
+export function ownEngine(): string {
+  return `${ownSqliteBuild()} in Node ${process.versions.node}`;
+}
+
+/** The engines of 0.7.0 and 0.8.0 name no release of Node. */
+export function mayBeOwnEngine(engine: string): boolean {
+  return engine === ownSqliteBuild();
+}
 
 /** `process.versions` may name another version, if Node uses the system's library. ICU changes `lower` and LIKE. */
-export function ownEngine(): string {
-  if (own !== undefined) return own;
+function ownSqliteBuild(): string {
+  if (ownSqlite !== undefined) return ownSqlite;
   const db = openConnection(":memory:");
   const build = valueOf(db, "SELECT sqlite_compileoption_used('ENABLE_ICU')") === 1 ? "+ICU" : "";
-  own = `SQLite ${String(valueOf(db, "SELECT sqlite_version()"))}${build}`;
+  ownSqlite = `SQLite ${String(valueOf(db, "SELECT sqlite_version()"))}${build}`;
   db.close();
-  return own;
+  return ownSqlite;
 }
 
 /** As SQLite writes it: 3_053_001 for 3.53.1. */

@@ -11,7 +11,7 @@ import type { Executor } from "../commands/executor.ts";
 import { type Connection, primaryCodeOf, Refusal, RESULT } from "../driver.ts";
 import type { SqlCommandResult } from "../types.ts";
 import { ChangeHash } from "./change-hash.ts";
-import { ownEngine, versionOf } from "./engine.ts";
+import { mayBeOwnEngine, ownEngine, versionOf } from "./engine.ts";
 import { hasOutcome } from "./formats.ts";
 import { isNewSql, LONG_FLOATS_SINCE, LongFloats } from "./known-differences.ts";
 
@@ -78,6 +78,7 @@ export class Verifier {
   }
 
   rehearse(command: unknown, callersEngine: string, callersHash: string | null): Doubt | null {
+    if (callersHash === null && mayBeOwnEngine(callersEngine)) return null;
     const [own, callers] = [versionOf(ownEngine()), versionOf(callersEngine)];
     const { errors, texts } = this.#runWithoutTriggers(command);
     const rejection = errors.find(mayBeUnknownSql);

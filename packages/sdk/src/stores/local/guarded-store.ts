@@ -9,7 +9,14 @@ import {
   toLogEntry,
 } from "../../logs/entries.ts";
 import type { ReplicatedStore, StoreSnapshot } from "../shared/store-types.ts";
-import { type ApplyPlan, type Doubt, engineOf, type StoreVersions, versionsOf } from "../shared/store-versions.ts";
+import {
+  type ApplyPlan,
+  type Doubt,
+  engineOf,
+  type StoreCustody,
+  type StoreVersions,
+  versionsOf,
+} from "../shared/store-versions.ts";
 import { must, type ReplicaState } from "./replica-state.ts";
 
 const CHUNK_BYTES = new Knob("logs.chunkBytes", 256 << 10);
@@ -28,13 +35,16 @@ export interface Capture {
 export class GuardedStore<Command, Result> {
   /** That of the last entry that the store has. */
   position = "";
-  /** These two tell what `open` has found. */
+  /** As of `open`. */
   hasUnreplicatedData = false;
-  hasOmittedPosition = false;
+  /** Whether a method other than `load` is running. */
+  isCalled = false;
   readonly hasSnapshots: boolean;
   readonly hasDigest: boolean;
   readonly digestVersion: number;
   readonly versions: StoreVersions | null;
+  /** Null unless the store is built in, and can be compared. */
+  readonly custody: StoreCustody | null;
   readonly batchEntriesMax: number;
   readonly #name: string;
   readonly #store: ReplicatedStore<Command, Result>;
@@ -52,6 +62,7 @@ export class GuardedStore<Command, Result> {
     this.hasDigest = store.digest !== undefined || store.beginDigest !== undefined;
     this.digestVersion = store.digestVersion ?? 0;
     this.versions = versionsOf(store);
+    this.custody = (this.hasDigest ? this.versions?.custody : null) ?? null;
     this.batchEntriesMax = this.versions === null ? (store.batchEntriesMax ?? Infinity) : 1;
   }
 
@@ -73,13 +84,12 @@ export class GuardedStore<Command, Result> {
 
   async open(): Promise<void> {
     const position: unknown = await this.#orHalt("open", async () => this.#store.open());
-    this.hasOmittedPosition = position === undefined;
     try {
-      if (POSITION_RULE(position ?? "") !== "") {
-        const message = `replicate: "open" must return the position of the last applied entry, or "", not ${JSON.stringify(String(position))}.`;
+      if (POSITION_RULE(position) !== "") {
+        const message = `replicate: "open" must return the position of the last applied entry, or "" for an empty store, not ${typeof position === "string" ? JSON.stringify(position) : String(position)}.`;
         throw new QuorateError("BAD_OPTION", "not-applied", message);
       }
-      this.position = (position ?? "") as string;
+      this.position = position as string;
       const ask = async (): Promise<boolean> => Boolean(await this.#store.hasUnreplicatedData?.());
       this.hasUnreplicatedData = this.place.index === 0 && (await this.#orHalt("hasUnreplicatedData", ask));
     } catch (error) {
@@ -146,6 +156,7 @@ export class GuardedStore<Command, Result> {
       }
     }
     await this.#orHalt("load", async () => {
+      this.isCalled = false;
       try {
         await this.#store.load!(observed());
       } catch (error) {
@@ -168,6 +179,11 @@ export class GuardedStore<Command, Result> {
       await this.#store.setPosition!(position);
       this.position = position;
     });
+  }
+
+  /** For a built-in store. Only `load` and `close` may follow, unless the position is reset. */
+  async setAside(): Promise<void> {
+    await this.#inTurn(async () => this.custody?.setAside());
   }
 
   async useScratchCopy(): Promise<void> {
@@ -229,7 +245,15 @@ export class GuardedStore<Command, Result> {
   }
 
   #inTurn<T>(run: () => Promise<T>): Promise<T> {
-    const turn = this.#lastTurn.then(() => (this.#failure === null ? run() : Promise.reject(this.#failure)));
+    const turn = this.#lastTurn.then(async () => {
+      if (this.#failure !== null) throw this.#failure;
+      this.isCalled = true;
+      try {
+        return await run();
+      } finally {
+        this.isCalled = false;
+      }
+    });
     // The caller gets the error.
     this.#lastTurn = turn.catch(() => undefined);
     return turn;

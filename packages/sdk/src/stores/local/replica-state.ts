@@ -8,9 +8,10 @@
  * | `awaiting-seed` | stands before the marker of a seed | `loading`; `following` if the seed is cancelled |
  * | `awaiting-snapshot` | stands before a command that its engine may misread | `loading`; `following` if nobody has its result |
  * | `loading` | looks for a snapshot, and replaces its store by it | `following` |
+ * | `outvoted` | stands still until a snapshot can replace its wrong store. Every running state but `checking` leads here. | `loading` |
  * | `halted`, `closed` | has ended, through an error or `close`. Every other state leads here. | |
  *
- * Being outvoted is a separate fact, which `Comparer` keeps.
+ * Whether the replica answers is a separate fact, which `Standing` keeps.
  *
  * Invariants, whose violation halts the replica before its store is called:
  * - `apply` begins only while `following`.
@@ -18,14 +19,15 @@
  */
 import { hasCode } from "@quorate/base";
 
-type RunningState = "checking" | "following" | "awaiting-seed" | "awaiting-snapshot" | "loading";
+type RunningState = "checking" | "following" | "awaiting-seed" | "awaiting-snapshot" | "outvoted" | "loading";
 
 const TRANSITIONS: Readonly<Record<RunningState, readonly RunningState[]>> = {
   checking: ["following"],
-  following: ["loading", "awaiting-seed", "awaiting-snapshot"],
-  "awaiting-snapshot": ["loading", "following"],
-  "awaiting-seed": ["loading", "following"],
-  loading: ["following"],
+  following: ["loading", "awaiting-seed", "awaiting-snapshot", "outvoted"],
+  "awaiting-snapshot": ["loading", "following", "outvoted"],
+  "awaiting-seed": ["loading", "following", "outvoted"],
+  outvoted: ["loading"],
+  loading: ["following", "outvoted"],
 };
 
 /** The feeder turns the error into the halt of its replica. */

@@ -19,6 +19,7 @@ export const KEY = {
   reached: "reached",
   reports: "replica/",
   saving: "saving",
+  setAside: "aside/",
   votes: "vote/",
 } as const;
 

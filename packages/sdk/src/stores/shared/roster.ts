@@ -8,12 +8,14 @@ import { waitMs } from "./waits.ts";
 
 export interface ReplicaReport {
   readonly owner: string;
-  readonly state: "following" | "loading" | "outvoted" | "halted";
+  readonly state: "following" | "loading" | "contested" | "outvoted" | "halted";
+  /** See `Standing.isSuspect`. A replica that starts then orders an audit. */
+  readonly isSuspect?: boolean;
   /** The last entry that it has passed. */
   readonly index: number;
   readonly position: string;
   readonly hasSnapshots: boolean;
-  /** Null if the store has no digest. */
+  /** Null if the replica casts no votes: its store has no digest, or is outvoted. */
   readonly digestVersion: number | null;
   /** The snapshot that it loads, or after which it catches up (log rule 12). `number` is 0 once the chunks may go. */
   readonly holds: { readonly number: number; readonly position: string } | null;

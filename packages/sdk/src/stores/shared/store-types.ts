@@ -96,7 +96,10 @@ export interface StoreReplica<Command = unknown, Result = unknown> extends Async
   readonly ended: AbortSignal;
   /** Appends a command to the log, and returns the result that this store gives. */
   call(command: Command, options?: CallOptions): Promise<Result>;
-  /** Waits until the store has all commands that were appended before. A read after it is linearizable. */
+  /**
+   * Waits until the store has all commands that were appended before. A read after it is linearizable.
+   * Like `call`, it also waits while the replica doubts its data.
+   */
   barrier(options?: CallOptions): Promise<void>;
   /** Lets all replicas take their `digest` at the same entry, and returns which of them agree with this one. */
   compare(options?: CallOptions): Promise<StoreComparison>;

@@ -32,6 +32,34 @@ export interface StoreVersions {
   takeSuspicions(): readonly Suspicion[];
   /** An audit has refuted all that were taken. Otherwise the store raises one again at its next start. */
   clearSuspicions(): void;
+  /** A store of 0.8.0, from another copy of the package, lacks the following. */
+  readonly custody?: StoreCustody;
+  /** Whether `engine` names less than the engine of this store, and nothing else, as that of a caller of 0.8.0 may. */
+  mayBeOwn?(engine: string): boolean;
+  /** Throws unless `open` would find existing data. A seed asks first. */
+  requireData?(): void;
+}
+
+/** What a built-in store does itself while its data are in doubt (log rules 26 and 29). */
+export interface StoreCustody {
+  /** What `open` has found. `touched`: another program has opened the data. `unverified`: nothing vouches for them. */
+  flaw(): "touched" | "unverified" | null;
+  /** Holds until `close`. */
+  obey(guard: StoreGuard): void;
+  /** The store counts as empty from now on. It moves its data away when it gets new ones. */
+  setAside(): void;
+}
+
+/** The standing of a replica, as its store sees it. */
+export interface StoreGuard {
+  /** Why the store must refuse reads; null if it may answer. */
+  findDoubt(): string | null;
+  /** Whether the replica awaits `apply`, `save` or a digest. A wrapper of the store may read it there. */
+  isCalling(): boolean;
+  /** The store must remember this when it closes. */
+  isSuspect(): boolean;
+  /** The store has found a flaw while it runs. */
+  suspect(): void;
 }
 
 /** The code of a call's error, or the hash of its changes. */
@@ -58,6 +86,7 @@ export interface Doubt {
 
 /** A reason to think that a store may differ from its replicas. */
 export type Suspicion =
+  /** These only call for an audit. `StoreCustody.flaw` says whether the replica must await it. */
   | { readonly kind: "unverified" | "other-engine" }
   /** `touched`: another program may have changed it. `changed`: one has, so the store counts as empty. */
   | { readonly kind: "touched" | "changed"; readonly reason: string }

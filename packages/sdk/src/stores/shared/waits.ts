@@ -18,6 +18,8 @@ const WAITS_MS = {
   capture: 10_000,
   /** For the votes of the other replicas, besides the time that their digests take. */
   votes: 5_000,
+  /** The longest pause between two audits of a replica in a tie. */
+  contestRetry: 60_000,
   /** The shortest and the longest time between two reports of a replica. */
   reportGap: 1_000,
   reportRenewal: 30_000,

@@ -11,11 +11,11 @@
  * - A snapshot is approved only if its digest has a majority, and during a dispute only if a second replica shares it.
  * - No replica pauses `apply` to wait for another one.
  */
-import { nextBackoffMs } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { Place } from "../../logs/entries.ts";
 import type { Capture, GuardedStore } from "../local/guarded-store.ts";
 import type { ReplicaState } from "../local/replica-state.ts";
+import type { Standing, Trial } from "../local/standing.ts";
 import type { Stops } from "../local/stops.ts";
 import { KEY } from "../shared/key-names.ts";
 import type { Comparison, Snapshot } from "../shared/manifest.ts";
@@ -34,13 +34,13 @@ import {
   votesOf,
 } from "../shared/votes.ts";
 import { DAY_MS, STALL_MS, waitMs } from "../shared/waits.ts";
+import { BallotCount, type Count } from "./ballot-count.ts";
 
 export const AUDIT_ID_PREFIX = "audit-";
 const MARKER_ID_PREFIX = "marker-";
 /** The growth of the log is measured for this long, and a comparison lies ten times as far ahead. */
 const SAMPLE_MS = 50;
 const LEAD_FACTOR = 10;
-const POLL_MS = { first: 10, max: 500 };
 /** Then the writer warns. */
 const MISSED_COMPARISONS_MAX = 5;
 
@@ -57,20 +57,29 @@ export interface MarkerComparison {
   readonly done: Promise<unknown>;
 }
 
+/**
+ * `new`: the marker was appended while this replica ran. Otherwise its voters may be gone, and the store has begun
+ * either empty (`replayed`), or with data, with which it may have voted there (`revisited`).
+ */
+export type MarkerAge = "new" | "replayed" | "revisited";
+
 export interface ComparerParts {
   readonly keys: StoreKeys;
   readonly store: GuardedStore<never, unknown>;
   readonly state: ReplicaState;
+  readonly standing: Standing;
   readonly stops: Stops;
   /** That of this replica's report. */
   readonly id: string;
+  readonly isReadOnly: () => boolean;
   readonly warn: (what: string) => void;
   readonly warnOfWrite: (what: string, error: unknown) => void;
 }
 
 export class Comparer {
   readonly #parts: ComparerParts;
-  #isOutvoted = false;
+  /** The comparisons in which this replica has voted, and whose verdict is open. */
+  readonly #openCounts = new Set<BallotCount>();
   /** The ids and indexes of the replicas that gave no vote last time. They may be dead, so only progress earns them a wait. */
   #silent = new Set<string>();
   #heardId = "";
@@ -81,13 +90,23 @@ export class Comparer {
     this.#parts = parts;
   }
 
-  /** Until a later comparison says otherwise, or the store is replaced. */
-  get isOutvoted(): boolean {
-    return this.#isOutvoted;
+  get hasOpenCount(): boolean {
+    return this.#openCounts.size > 0;
   }
 
-  noteLoaded(): void {
-    this.#isOutvoted = false;
+  /** Resolves when the standing reflects all votes that are stored now. Another replica may already have reported them. */
+  async recount(): Promise<void> {
+    await Promise.all([...this.#openCounts].map((count) => count.recount()));
+  }
+
+  /** These replicas seem dead, so the next comparison need not await them again. */
+  noteSilent(reports: Iterable<readonly [id: string, ReplicaReport]>): void {
+    for (const [id, { index }] of reports) this.#silent.add(`${id} ${index}`);
+  }
+
+  /** Tells the others that this replica runs, but has passed the entry. */
+  abstain(comparison: Comparison): void {
+    this.#inBackground(this.#cast(comparison, { owner: this.#parts.keys.log.connection.owner, digest: null }));
   }
 
   /** @param isOld - whether the comparison may be older than this replica, whose store may then have voted already. */
@@ -100,25 +119,21 @@ export class Comparer {
     if (isOld && comparison.index <= stops.passed) return;
     const cancel = stops.add(comparison.index, (end) => {
       if (end === "met") this.#inBackground(this.vote(comparison, store.digest()));
-      if (end === "passed") this.#inBackground(this.#cast(comparison, null));
+      if (end === "passed") this.abstain(comparison);
     });
     this.#lastStop = { index: comparison.index, cancel };
   }
 
-  /**
-   * The digest takes its turn at once, so it precedes the next batch.
-   *
-   * @param isOld - as for `hear`.
-   */
-  compareAt(marker: Place, isOld: boolean): MarkerComparison {
+  /** The digest takes its turn at once, so it precedes the next batch. */
+  compareAt(marker: Place, age: MarkerAge): MarkerComparison {
     const { store, warn } = this.#parts;
     const found: MarkerComparison["found"] = { latest: null };
     const comparison = { index: marker.index, id: MARKER_ID_PREFIX + marker.revision! };
     const digest = store.digest();
-    const counting = isOld ? this.#countWithoutVoting(comparison, digest) : this.vote(comparison, digest, found);
-    const done = counting.then(({ isUpheld }) => {
-      // A replica that is outvoted has had its own warning.
-      if (!isUpheld && !this.#isOutvoted)
+    const counting = age === "new" ? this.vote(comparison, digest, found) : this.#review(comparison, digest, age);
+    const done = counting.then(({ isUpheld, isOutvoted }) => {
+      // The repair of an outvoted replica has its own warning.
+      if (!isUpheld && !isOutvoted)
         warn(`differs from another one at entry ${marker.index}. Check that "apply" is deterministic.`);
     });
     this.#inBackground(done);
@@ -224,63 +239,80 @@ export class Comparer {
     comparison: Comparison,
     taking: Promise<string>,
     found: MarkerComparison["found"] = { latest: null },
-  ): Promise<Tally & { readonly wasMissed: boolean }> {
-    const { keys, store, id } = this.#parts;
+  ): Promise<Count> {
+    const { keys, standing, id } = this.#parts;
     const { clock } = keys.log.connection;
-    const beganMs = clock.nowMs();
-    const digest = fingerprintOf(await taking, store.digestVersion);
+    const [beganMs, trial] = [clock.nowMs(), standing.beginTrial(comparison.index)];
+    const ownVote = await this.#makeVote(taking);
     // The others need about as long for their digests.
-    const endMs = clock.nowMs() + 2 * (clock.nowMs() - beganMs) + waitMs("votes");
-    await this.#cast(comparison, digest);
-    const voters = await this.listVoters();
-    const silentEngines = new Set([...voters.values()].flatMap(({ silentEngine }) => silentEngine ?? []));
-    for (let pauseMs = POLL_MS.first; ; pauseMs = nextBackoffMs(pauseMs, POLL_MS.max)) {
-      const votes = await keys.list<Vote>(votesOf(comparison));
-      const tally = countVotes(votes.values(), digest);
-      const silent = [...voters].filter(([other]) => !votes.has(other));
-      found.latest = {
-        index: comparison.index,
-        agreeing: tally.agreeing.filter((vote) => vote !== votes.get(id)).map(({ owner }) => owner),
-        differing: tally.differing.map(({ owner }) => owner),
-        silent: silent.map(([, { owner }]) => owner),
-        isOutvoted: tally.isOutvoted,
-      };
-      const isAwaited = ([other, { index, awaitsSnapshot, engine = "" }]: [string, ReplicaReport]): boolean =>
+    const patienceMs = 2 * (clock.nowMs() - beganMs) + waitMs("votes");
+    const counting = new BallotCount(keys);
+    this.#openCounts.add(counting);
+    try {
+      await this.#cast(comparison, ownVote);
+      const voters = await this.listVoters();
+      const silentEngines = new Set([...voters.values()].flatMap(({ silentEngine }) => silentEngine ?? []));
+      const isAwaited = (other: string, { index, awaitsSnapshot, engine = "" }: ReplicaReport): boolean =>
         !(awaitsSnapshot && index < comparison.index) &&
         !silentEngines.has(engine) &&
         !this.#silent.has(`${other} ${index}`);
-      if (clock.nowMs() >= endMs || !silent.some(isAwaited)) {
-        this.#silent = new Set(silent.map(([other, { index }]) => `${other} ${index}`));
-        await this.#conclude(comparison, tally);
-        return { ...tally, wasMissed: [...votes.values()].some((vote) => vote.digest === null) };
-      }
-      await keys.pause(pauseMs);
+      const onCount = (count: Count, isFinal: boolean): void => {
+        found.latest = describe(comparison, count, ownVote);
+        this.#noteCount(trial, counting, count, isFinal);
+      };
+      const count = await counting.run({ comparison, ownId: id, ownVote, voters, patienceMs, isAwaited, onCount });
+      this.#silent.clear();
+      this.noteSilent(count.silent);
+      await this.#conclude(comparison, count);
+      return count;
+    } finally {
+      // If the count has failed, the last votes that it has seen stand.
+      if (this.#openCounts.delete(counting)) standing.abandon(trial);
+      counting.release();
     }
   }
 
-  async #countWithoutVoting(comparison: Comparison, taking: Promise<string>): Promise<Tally> {
-    const { keys, store } = this.#parts;
-    const digest = fingerprintOf(await taking, store.digestVersion);
-    return countVotes((await keys.list<Vote>(votesOf(comparison))).values(), digest);
+  #noteCount(trial: Trial, counting: BallotCount, { verdict }: Count, isFinal: boolean): void {
+    const { standing } = this.#parts;
+    if (!isFinal) return standing.notePending(trial, verdict);
+    standing.decide(trial, verdict);
+    this.#openCounts.delete(counting);
+    counting.release();
+  }
+
+  async #makeVote(taking: Promise<string>): Promise<Vote & { readonly digest: string }> {
+    const { keys, store, standing } = this.#parts;
+    const { isSuspect } = standing;
+    return { owner: keys.log.connection.owner, digest: fingerprintOf(await taking, store.digestVersion), isSuspect };
+  }
+
+  /** Counts the stored votes at an old marker. They never acquit the store, because one of them may be its own. */
+  async #review(comparison: Comparison, taking: Promise<string>, age: MarkerAge): Promise<Tally> {
+    const { keys, standing } = this.#parts;
+    const ownVote = await this.#makeVote(taking);
+    // The marker may be only just older than this replica.
+    if (age === "replayed") await this.#cast(comparison, ownVote);
+    const tally = countVotes((await keys.list<Vote>(votesOf(comparison))).values(), ownVote.digest);
+    // The voters may have been replaced, together with a faulty `apply`.
+    const isOutvoted = age === "revisited" && tally.isOutvoted && tally.differing.length > 1;
+    if (isOutvoted) standing.outvote();
+    else if (!tally.isUpheld) standing.requireComparison(comparison.index);
+    return { ...tally, isOutvoted };
   }
 
   async #conclude({ index }: Comparison, { agreeing, differing, isUpheld, isOutvoted }: Tally): Promise<void> {
-    const { keys, store, warn } = this.#parts;
-    if (isOutvoted && !this.#isOutvoted)
-      warn(
-        `is outvoted at entry ${index}: most replicas have other data. It saves no snapshots. Move its store aside, and start with an empty one.`,
-      );
-    if (isOutvoted || (isUpheld && agreeing.length > 1)) this.#isOutvoted = isOutvoted;
-    const voters = agreeing.length + differing.length;
-    if (differing.length > 0) await openDispute(keys, { index, digestVersion: store.digestVersion, voters });
+    const { keys, store, isReadOnly } = this.#parts;
+    if (isReadOnly()) return;
+    const [voters, isTied] = [agreeing.length + differing.length, !isUpheld && !isOutvoted];
+    if (differing.length > 0) await openDispute(keys, { index, digestVersion: store.digestVersion, voters, isTied });
     else if (voters > 1) await settleDispute(keys, index, voters);
   }
 
-  #cast(comparison: Comparison, digest: string | null): Promise<void> {
-    const { keys, id } = this.#parts;
+  async #cast(comparison: Comparison, vote: Vote): Promise<void> {
+    const { keys, id, isReadOnly } = this.#parts;
     // The votes on a snapshot must last as long as it does. A later trim deletes them.
     const ttlMs = [MARKER_ID_PREFIX, AUDIT_ID_PREFIX].some((prefix) => comparison.id.startsWith(prefix)) ? DAY_MS : 0;
-    return keys.write(votesOf(comparison) + id, { owner: keys.log.connection.owner, digest } satisfies Vote, ttlMs);
+    if (!isReadOnly()) await keys.write(votesOf(comparison) + id, vote, ttlMs);
   }
 
   /** Returns the other replicas that can vote, by their ids. */
@@ -297,4 +329,14 @@ export class Comparer {
       if (!keys.signal.aborted) warnOfWrite("could not compare itself with the others", error);
     });
   }
+}
+
+function describe({ index }: Comparison, count: Count, ownVote: Vote): StoreComparison {
+  return {
+    index,
+    agreeing: count.agreeing.filter((vote) => vote !== ownVote).map(({ owner }) => owner),
+    differing: count.differing.map(({ owner }) => owner),
+    silent: [...count.silent.values()].map(({ owner }) => owner),
+    isOutvoted: count.isOutvoted,
+  };
 }

@@ -138,7 +138,7 @@ export class SnapshotKeeper {
   }
 
   get #isDue(): boolean {
-    if (!this.#parts.store.hasSnapshots || this.#comparer.isOutvoted) return false;
+    if (!this.#parts.store.hasSnapshots || this.#parts.standing.isInDoubt) return false;
     if (this.#isWorthSaving && this.#isShortOfSpace) return true;
     return this.#unsavedBytes > Math.max(this.#bytesMin, this.#newest.bytes) || this.#isOrdered || this.#isNeeded;
   }
@@ -164,8 +164,11 @@ export class SnapshotKeeper {
     isShortOfSpace: () => this.#isShortOfSpace,
     capture: async () => {
       const order = this.#isOrdered ? { order: this.#order!.id } : {};
+      const { standing } = this.#parts;
+      const { repairCount } = standing;
+      const isTrusted = (): boolean => !standing.isInDoubt && standing.repairCount === repairCount;
       const candidate = await this.#comparer.capture();
-      return candidate && { ...candidate, ...order };
+      return candidate && { ...candidate, ...order, isTrusted };
     },
   };
 

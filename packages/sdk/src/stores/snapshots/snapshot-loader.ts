@@ -11,7 +11,7 @@ import { parsePlace, type Place, positionOfPlace } from "../../logs/entries.ts";
 import type { StoreLineage } from "../local/store-lineage.ts";
 import { chunksOf, indexOf, type Snapshot } from "../shared/manifest.ts";
 import { findRefusal, type ReplicaReport, type Reporter } from "../shared/roster.ts";
-import { isDisputed, openDispute } from "../shared/votes.ts";
+import { isConfirmed, isDisputed, openDispute } from "../shared/votes.ts";
 import { STALL_MS } from "../shared/waits.ts";
 import type { Comparer, ComparerParts } from "./comparer.ts";
 import { BrokenSnapshot, Snapshots } from "./snapshots.ts";
@@ -51,15 +51,20 @@ export class SnapshotLoader {
     return { number: caughtUpAt === null ? snapshot.number : 0, position: snapshot.position };
   }
 
-  /** Loads the newest snapshot that is whole and ahead of `place`. Returns false if there is none. */
-  async load(place: Place): Promise<boolean> {
+  /**
+   * Loads the newest snapshot that is whole and ahead of `place`. Returns false if there is none.
+   *
+   * @param only - no other snapshot will do.
+   */
+  async load(place: Place, only?: Snapshot): Promise<boolean> {
     const { keys, store, state, warn } = this.#parts;
     if (!store.hasSnapshots) return false;
     const tried = new Set<string>();
     for (let replaced = 0; ;) {
       await this.#lineage.check(store.position);
       state.noteChecked(store.position);
-      const snapshot = this.#lineage.manifest.snapshots.find(({ writer }) => !tried.has(writer));
+      const mayTry = ({ writer }: Snapshot): boolean => !tried.has(writer) && writer === (only?.writer ?? writer);
+      const snapshot = this.#lineage.manifest.snapshots.find(mayTry);
       if (snapshot === undefined || indexOf(snapshot) <= place.index) return false;
       tried.add(snapshot.writer);
       try {
@@ -83,9 +88,12 @@ export class SnapshotLoader {
 
   /** A store at the entry of a snapshot may have loaded it, and have stopped before the check, or failed it. */
   async checkLastLoad(): Promise<void> {
-    const { keys, store } = this.#parts;
+    const { keys, store, standing } = this.#parts;
     const snapshot = this.#lineage.manifest.snapshots.find(({ position }) => position === positionOfPlace(store.place));
-    if (snapshot !== undefined && !(await isDisputed(keys, snapshot))) await this.#requireDigestOf(snapshot);
+    if (snapshot === undefined || (await isDisputed(keys, snapshot))) return;
+    // The `load` of a built-in store is not at fault, so the same snapshot can repair it.
+    if (store.custody === null || !(await isConfirmed(keys, snapshot))) await this.#requireDigestOf(snapshot);
+    else if (!(await this.#comparer.agreesWith(snapshot))) standing.outvote();
   }
 
   /** After a difference, no single replica may trim the log any further. */
@@ -112,7 +120,6 @@ export class SnapshotLoader {
     if ((await persist((options) => log.find(target, options))) === null)
       throw new BrokenSnapshot(`the log does not have the entry ${snapshot.position}`);
     await store.load(position, snapshot.bytes, this.#read(hold));
-    this.#comparer.noteLoaded();
     await this.#requireDigestOf(snapshot);
     // The load may have outlasted a restore, and barriers are about to rely on it.
     const change = await persist((options) => log.explain(target, options));

@@ -44,7 +44,13 @@ export interface SnapshotWriter {
   isDue(newest: Snapshot | undefined, order: string | undefined): boolean;
   isShortOfSpace(): boolean;
   /** `order` is the id of the order that the capture fulfils. Null means that it cannot be taken now. */
-  capture(): Promise<(Candidate & { readonly order?: string }) | null>;
+  capture(): Promise<OwnCandidate | null>;
+}
+
+interface OwnCandidate extends Candidate {
+  readonly order?: string;
+  /** False if the store is in doubt, or has been repaired since the capture. */
+  isTrusted(): boolean;
 }
 
 /** A chunk is missing or wrong. The snapshot may have been replaced while it was read. */
@@ -128,6 +134,18 @@ export class Snapshots {
     return !this.isHeldBack;
   }
 
+  /** Stores a stream in numbered keys that begin with `prefix`. */
+  async putChunks(prefix: string, chunks: Capture["chunks"]): Promise<Pick<Snapshot, "chunks" | "bytes" | "checksum">> {
+    const stored = { chunks: 0, bytes: 0, checksum: 0 };
+    for await (const chunk of this.#unlessStalled(chunks)) {
+      for (let offset = 0; offset < chunk.length; stored.chunks++)
+        offset += await this.#putStart(this.#keys.prefix + prefix + padded(stored.chunks), chunk.subarray(offset));
+      stored.bytes += chunk.length;
+      stored.checksum = crc32c(chunk, stored.checksum);
+    }
+    return stored;
+  }
+
   async #asWriter(write: (writer: string) => Promise<boolean>): Promise<boolean> {
     const writer = this.#keys.log.connection.newId();
     if (!(await this.#keys.swap(KEY.saving, null, writer, waitMs("savingLifetime")))) return false;
@@ -164,7 +182,7 @@ export class Snapshots {
       const uploaded = await this.#upload(begun, candidate);
       if (uploaded === null || !hasObeyed(begun, candidate.position)) return null;
       await this.#requireNewBytes(begun, uploaded);
-      return uploaded;
+      return candidate.isTrusted() ? uploaded : null;
     });
     if (snapshot === null) return false;
     const listed = previous === undefined ? [snapshot] : [snapshot, previous];
@@ -194,14 +212,9 @@ export class Snapshots {
     // It is awaited after the upload, whose own failure comes first.
     verdict.catch(() => undefined);
     const place = parsePlace(position);
-    const snapshot = { number, writer, position: positionOfPlace(place), chunks: 0, bytes: 0, checksum: 0 };
+    const stored = await this.putChunks(chunksOf({ number, writer }), chunks);
+    const snapshot = { number, writer, position: positionOfPlace(place), ...stored };
     const prefix = this.#keys.prefix + chunksOf(snapshot);
-    for await (const chunk of this.#unlessStalled(chunks)) {
-      for (let offset = 0; offset < chunk.length; snapshot.chunks++)
-        offset += await this.#putStart(prefix + padded(snapshot.chunks), chunk.subarray(offset));
-      snapshot.bytes += chunk.length;
-      snapshot.checksum = crc32c(chunk, snapshot.checksum);
-    }
     const evidence = await verdict;
     // A backup from the middle of this upload has the same manifest.
     const { count } = await persist((options) => keyspace.count({ prefix }, options));

@@ -18,7 +18,7 @@ import { readProgress } from "../shared/progress.ts";
 import { findRefusal, type ReplicaReport, type Reporter } from "../shared/roster.ts";
 import type { ApplyPlan, CallOutcome, Doubt } from "../shared/store-versions.ts";
 import { STALL_MS, waitMs } from "../shared/waits.ts";
-import type { ComparerParts } from "../snapshots/comparer.ts";
+import type { Comparer, ComparerParts } from "../snapshots/comparer.ts";
 import type { Auditor } from "./auditor.ts";
 import { Inquiry, Silence } from "./inquiry.ts";
 import type { OutcomeReader } from "./outcomes.ts";
@@ -33,6 +33,7 @@ export class Handover {
   silentEngine: string | undefined;
   readonly #parts: ComparerParts;
   readonly #reporter: Reporter;
+  readonly #comparer: Comparer;
   readonly #auditor: Auditor;
   readonly #outcomes: OutcomeReader;
   /** For each engine, the entry up to which no further outcome is awaited. */
@@ -42,9 +43,10 @@ export class Handover {
   #triedWriter = "";
   readonly #warned = new Set<string>();
 
-  constructor(parts: ComparerParts, reporter: Reporter, auditor: Auditor, outcomes: OutcomeReader) {
+  constructor(parts: ComparerParts, reporter: Reporter, comparer: Comparer, auditor: Auditor, outcomes: OutcomeReader) {
     this.#parts = parts;
     this.#reporter = reporter;
+    this.#comparer = comparer;
     this.#auditor = auditor;
     this.#outcomes = outcomes;
   }
@@ -67,14 +69,24 @@ export class Handover {
     const { entry, engine } = inquiry;
     const known = await this.#outcomes.find(entry);
     const isGivenUp = known === null && entry.index <= (this.#givenUpTo.get(engine) ?? 0);
+    const mayBeOwn = this.#parts.store.versions!.mayBeOwn?.(engine) ?? false;
+    if (isGivenUp && mayBeOwn) return null;
     if (isGivenUp && (await inquiry.findDoubt()) === null) return this.#applyUnverified(inquiry, null);
     const outcome = known ?? (await this.#awaitOutcome(inquiry));
     if (outcome !== null) this.#silenceOfWitnesses.ms = 0;
     if (typeof outcome === "number") return { kind: "fail", code: outcome };
+    if (outcome === null && mayBeOwn) return this.#applyAsOwn(inquiry);
     inquiry.hash = outcome;
     const doubt = await inquiry.findDoubt();
     if (doubt !== null) return this.#resolveDoubt(inquiry, doubt);
     return outcome === null ? this.#judgeWithoutOutcome(inquiry) : { kind: "succeed" };
+  }
+
+  /** The caller's release has taken this replica for a witness, and has recorded nothing that says otherwise. */
+  async #applyAsOwn({ engine }: Inquiry): Promise<null> {
+    const { keys } = this.#parts;
+    this.#givenUpTo.set(engine, (await keys.persist((options) => keys.log.end(options))).index);
+    return null;
   }
 
   async #awaitOutcome(inquiry: Inquiry): Promise<CallOutcome | null> {
@@ -143,7 +155,11 @@ export class Handover {
       this.#warnOnce("applies entries unverified, and will compare its data with the other replicas.", inquiry, null);
     else
       this.#parts.warn(`applies an entry whose result no replica is known to have. ${this.#explain(inquiry, doubt)}`);
+    const { store, standing } = this.#parts;
+    if (this.silentEngine !== undefined)
+      this.#comparer.noteSilent([...inquiry.reports].filter(([, { engine }]) => engine === this.silentEngine));
     this.#auditor.suspect();
+    if (store.hasDigest) standing.suspect(inquiry.entry.index);
     return null;
   }
 

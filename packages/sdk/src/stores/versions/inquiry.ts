@@ -45,6 +45,8 @@ export class Inquiry {
   hash: string | null = null;
   /** The reports of the other replicas, as of the last `readReports`. */
   others: readonly ReplicaReport[] = [];
+  /** The same, by their ids. */
+  reports: ReadonlyMap<string, ReplicaReport> = new Map();
   readonly #silences: Readonly<Record<"witnesses" | "helpers", Silence>>;
   readonly #parts: ComparerParts;
   #dryRun: { readonly hash: string | null; readonly doubt: Doubt | null; readonly ms: number } | null = null;
@@ -70,7 +72,7 @@ export class Inquiry {
 
   get #helpers(): ReplicaReport[] {
     return this.others.filter(({ state, engine, index }) => {
-      if (engine === undefined || state === "halted" || state === "outvoted") return false;
+      if (engine === undefined || state === "halted" || state === "outvoted" || state === "contested") return false;
       return index >= this.entry.index || engine === this.engine;
     });
   }
@@ -78,6 +80,7 @@ export class Inquiry {
   async readReports(): Promise<void> {
     const reports = await listReports(this.#parts.keys);
     reports.delete(this.#parts.id);
+    this.reports = reports;
     this.others = [...reports.values()];
     const nowMs = this.#parts.keys.log.connection.clock.nowMs();
     // A longer gap is an outage of the cluster, which keeps the others from reporting too.

@@ -16,7 +16,7 @@ import { findRefusal, listReports, type Reporter } from "../shared/roster.ts";
 import type { StoreKeys } from "../shared/store-keys.ts";
 import { type ApplyPlan, engineOf, type StoreVersions } from "../shared/store-versions.ts";
 import { waitMs } from "../shared/waits.ts";
-import type { Comparer, ComparerParts } from "../snapshots/comparer.ts";
+import type { ComparerParts } from "../snapshots/comparer.ts";
 import { nameEntry, type OutcomePage } from "./outcomes.ts";
 
 /** A token bucket. The minimum cost also bounds the stored hashes, to five a second. */
@@ -27,7 +27,6 @@ export class Witness {
   readonly #versions: StoreVersions;
   readonly #lineage: StoreLineage;
   readonly #reporter: Reporter;
-  readonly #comparer: Comparer;
   #isMixed = false;
   /** The index that some replica had reached when this one started. Entries up to it are a replay, and publish no outcomes. */
   #replaysTo = 0;
@@ -37,12 +36,11 @@ export class Witness {
   #bucketFullAtMs = -Infinity;
   #sampleBeganMs: number | null = null;
 
-  constructor(parts: ComparerParts, lineage: StoreLineage, reporter: Reporter, comparer: Comparer) {
+  constructor(parts: ComparerParts, lineage: StoreLineage, reporter: Reporter) {
     this.#parts = parts;
     this.#versions = parts.store.versions!;
     this.#lineage = lineage;
     this.#reporter = reporter;
-    this.#comparer = comparer;
   }
 
   /** Must follow the first report, so that of two replicas that start together, one sees the other. */
@@ -120,7 +118,7 @@ export class Witness {
   }
 
   #isWitnessOf(entry: StoredEntry): boolean {
-    if (this.#comparer.isOutvoted || !this.#reporter.hasJoined) return false;
+    if (this.#parts.standing.isInDoubt || !this.#reporter.hasJoined) return false;
     return entry.index > this.#replaysTo && engineOf(entry) === this.#versions.engine;
   }
 
