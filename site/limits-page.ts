@@ -9,6 +9,9 @@ See [how much a node needs](../operating/cluster.md#plan-memory-and-disk), and
   runners: `## Deployed code
 
 See [what happens to a call that exceeds them](../guide/deploys.md#if-a-deploy-has-a-bug).`,
+  clients: `## Connections
+
+See [what else limits a client](capacity.md#limits-for-each-client).`,
   log: "## Replicas",
   wal: "## The log on disk",
   ranges: `## Ranges

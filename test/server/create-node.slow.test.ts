@@ -38,6 +38,22 @@ describe("a node in this process", () => {
     await node.close();
   });
 
+  it("refuses clients beyond connectionsMax, which report it, and takes them once that limit is raised", async () => {
+    for (const connectionsMax of [1, 5_000]) {
+      const node = await createNode({ ...options, limits: { connectionsMax, connectionsPerAddressMax: 2 } });
+      const [first, second] = [connect([node.endpoint]), connect([node.endpoint])];
+      await first.kv.get("a");
+      if (connectionsMax > 1) await second.kv.get("a");
+      else
+        await assert.rejects(second.kv.get("a", { timeoutMs: 500 }), {
+          code: "NO_REPLICA",
+          message: /connectionsMax/u,
+        });
+      await Promise.all([first.close(), second.close()]);
+      await node.close();
+    }
+  });
+
   it("is found at a new address by the others and by clients, also after their restart with the old list", async () => {
     const ports = await freePorts(4);
     const at = (index: number): string => `127.0.0.1:${ports[index]}`;

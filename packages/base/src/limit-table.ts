@@ -149,10 +149,12 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "The interval at which splits and merges are planned." },
   },
   clients: {
+    connectionsMax: { default: 4_096, unit: "connections", min: 1, step: 1, isCommon: true,
+      meaning: "How many client connections a node accepts; further clients try other nodes. etcd's port takes as many again. Each connection needs an open file, and the node warns at its start if it may open too few." },
     connectionsPerAddressMax: { default: 3_072, unit: "connections",
-      meaning: "How many client connections a node accepts from one address. The default is three quarters of its limit for all addresses, which is at most 4,096." },
+      meaning: "How many client connections a node accepts from one address. The default is three quarters of `connectionsMax`." },
     inFlightBytesMax: { default: 64 * MIB, unit: "bytes",
-      meaning: "The maximum total size of the unanswered requests of one connection; a larger request is admitted alone." },
+      meaning: "The maximum total size of the unanswered requests of one connection; a larger request is admitted alone. The requests of its open watches have a separate limit of the same size." },
   },
   memory: {
     memoryBytesMax: { default: 0, unit: "bytes", isCommon: true,

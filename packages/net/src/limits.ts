@@ -1,11 +1,16 @@
 import { defaultLimits } from "@quorate/base";
 
-/** Limits on what one client can use. Operators can change them. */
+/** Limits on what clients can use. Operators can change them. */
 export interface PerClientLimits {
+  /**
+   * Maximum number of client connections. Further ones are refused, and their clients try other
+   * nodes. A node accepts fewer if its limit on open files is too low. The default is 4,096.
+   */
+  readonly connectionsMax: number;
   /**
    * Maximum number of client connections from one address. All addresses of one IPv6 network (/64)
    * count as one. Connections beyond this limit are refused. Behind a proxy or NAT, all clients
-   * have the same address. The default is 3,072, which is three quarters of `connectionsMax`.
+   * have the same address. The default is three quarters of `connectionsMax`.
    */
   readonly connectionsPerAddressMax: number;
   /**
@@ -44,8 +49,6 @@ export interface NetLimits extends PerClientLimits {
    * Maximum number of connections from one address that have not asked to become a WebSocket yet.
    */
   readonly handshakesPerAddressMax: number;
-  /** Maximum number of client connections. */
-  readonly connectionsMax: number;
   /**
    * While more than this many bytes are queued for one client, new replies to its reads are
    * dropped. The replica runs these reads again once the queue is empty. Replies to calls are
@@ -118,7 +121,6 @@ export const NET_LIMITS: NetLimits = {
   readHighWaterBytes: 2 * 1024 * 1024,
   handshakesMax: 4096,
   handshakesPerAddressMax: 3072,
-  connectionsMax: 4096,
   inFlightMax: 16_384,
   watchesMax: 16_384,
   watchHighWaterBytes: 256 * 1024,

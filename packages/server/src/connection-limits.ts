@@ -1,5 +1,5 @@
 import { descriptorLimit } from "@quorate/log/node";
-import { NET_LIMITS, type NetLimits } from "@quorate/net";
+import { NET_LIMITS, type NetLimits, type PerClientLimits } from "@quorate/net";
 import type { NodeOptions } from "./node-options.ts";
 import type { NodeSettings } from "./node-settings.ts";
 
@@ -10,37 +10,46 @@ import type { NodeSettings } from "./node-settings.ts";
 const RESERVED_DESCRIPTORS = 256;
 /** The files of rows get this share of what the clients leave. They can be opened again, which the others cannot. */
 const ROW_FILES_SHARE = 1 / 4;
+/** By default, one address cannot use up all connections. */
+const ADDRESS_SHARE = NET_LIMITS.connectionsPerAddressMax / NET_LIMITS.connectionsMax;
+
+type Wanted = Pick<PerClientLimits, "connectionsMax">;
 
 /** Returns how many client connections this node accepts, within its limit of file descriptors. */
-function computeClientsMax(): number {
+function computeClientsMax({ connectionsMax }: Wanted): number {
   const limit = descriptorLimit();
-  return Math.min(NET_LIMITS.connectionsMax, Math.max(limit - RESERVED_DESCRIPTORS, Math.floor(limit / 2)));
+  return Math.min(connectionsMax, Math.max(limit - RESERVED_DESCRIPTORS, Math.floor(limit / 2)));
 }
 
 /** Returns how many files of rows may stay open beside the clients. */
-export function computeRowFilesMax(): number {
-  return Math.ceil(ROW_FILES_SHARE * (descriptorLimit() - computeClientsMax()));
+export function computeRowFilesMax(wanted: Wanted): number {
+  const limit = descriptorLimit();
+  return limit === Infinity ? limit : Math.ceil(ROW_FILES_SHARE * (limit - computeClientsMax(wanted)));
 }
 
 /** Returns a warning if the limit on open files lowers the number of clients; otherwise an empty text. */
-export function describeLowFileLimit(): string {
-  const clientsMax = computeClientsMax();
-  if (clientsMax === NET_LIMITS.connectionsMax) return "";
-  const enough = NET_LIMITS.connectionsMax + RESERVED_DESCRIPTORS;
-  return `the limit on open files is ${descriptorLimit()}, so this node accepts ${clientsMax} clients instead of ${NET_LIMITS.connectionsMax}. Raise it to at least ${enough}, by ulimit -n or LimitNOFILE`;
+export function describeLowFileLimit(wanted: Wanted): string {
+  const { connectionsMax } = wanted;
+  const clientsMax = computeClientsMax(wanted);
+  if (clientsMax === connectionsMax || connectionsMax === Infinity) return "";
+  const enough = connectionsMax + RESERVED_DESCRIPTORS;
+  return `the limit on open files is ${descriptorLimit()}, so this node accepts ${clientsMax} clients instead of ${connectionsMax}. Raise it to at least ${enough}, by ulimit -n or LimitNOFILE`;
 }
 
 /** Returns the limits of this node for connections of clients. */
 export function connectionLimits(options: NodeOptions, { limits }: NodeSettings): Partial<NetLimits> {
-  const connectionsMax = computeClientsMax();
+  const connectionsMax = computeClientsMax(limits);
   const isSet = options.limits?.connectionsPerAddressMax !== undefined;
-  const share = NET_LIMITS.connectionsPerAddressMax / NET_LIMITS.connectionsMax;
+  const connectionsPerAddressMax = isSet ? limits.connectionsPerAddressMax : Math.ceil(connectionsMax * ADDRESS_SHARE);
   return {
     connectionsMax,
-    // `connectionsMax` is lower than usual if the process may open only few files. So the default of
-    // this limit is a fixed share of `connectionsMax`. Otherwise, one address could use up all
-    // connections.
-    connectionsPerAddressMax: isSet ? limits.connectionsPerAddressMax : Math.ceil(connectionsMax * share),
+    connectionsPerAddressMax,
+    // All clients may connect at once, as after a restart. Lower values would close the handshakes of peers.
+    handshakesMax: Math.max(NET_LIMITS.handshakesMax, connectionsMax),
+    handshakesPerAddressMax: Math.max(
+      NET_LIMITS.handshakesPerAddressMax,
+      Math.min(connectionsMax, connectionsPerAddressMax),
+    ),
     inFlightBytesMax: limits.inFlightBytesMax,
   };
 }

@@ -196,7 +196,7 @@ export class NodeParts {
     const { memoryBytesMax } = this.#settings.limits;
     if (memoryBytesMax > 0 && memoryBytesMax < WRITING_MEMORY_BYTES_MIN)
       warn(`limit memoryBytesMax: with ${memoryBytesMax} bytes, the node will only serve reads. Its unit is bytes`);
-    const lowFileLimit = describeLowFileLimit();
+    const lowFileLimit = describeLowFileLimit(this.#settings.limits);
     if (lowFileLimit !== "") warn(lowFileLimit);
   }
 
@@ -288,7 +288,7 @@ export class NodeParts {
       snapshotLimits: limits,
       protocol,
       ...memory,
-      openRowFilesMax: computeRowFilesMax(),
+      openRowFilesMax: computeRowFilesMax(this.#settings.limits),
     };
     return assembleNode({
       disk: this.#observation.disk,

@@ -229,7 +229,7 @@ export const ROWS: readonly Row[] = [
     proof: [/refused-too-many-from-address/u],
   },
   {
-    limits: ["clients of one node"],
+    limits: ["connectionsMax", "clients of one node"],
     cluster: { portLimits: { connectionsMax: 3 } },
     offend: (scene) => crowd(scene, 8),
     proof: [/refused-too-many-connections/u],

@@ -305,6 +305,13 @@ test("the port accepts clients up to its limits, and an unknown address has none
   assert.deepEqual([accept("a").ends, accept("a").ends, port.connections()], [[], [CloseCode.overloaded], 4]);
 });
 
+test("the connections of nodes do not count against the limit, which a refused client learns by name", () => {
+  const { port, accept } = scriptedPort({ limits: { connectionsMax: 1 } });
+  port.acceptNode(new ScriptedClient().make);
+  assert.deepEqual(accept().ends, []);
+  assert.match(accept().reason, /limit connectionsMax/u);
+});
+
 test("one timer checks all connections, and only while there are some", async () => {
   const { clock, port, accept } = scriptedPort({ limits: { clientHelloMs: 500 } });
   const clients = [accept(), accept()];

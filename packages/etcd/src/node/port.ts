@@ -211,7 +211,7 @@ export class EtcdPort {
       this.#counters.add("refused-too-many");
       throw ownError(
         "resourceExhausted",
-        `a node takes ${connectionsMax} connections, and ${connectionsPerAddressMax} from one address`,
+        `a node takes ${connectionsMax} connections (its limit connectionsMax), and ${connectionsPerAddressMax} from one address`,
       );
     }
     this.#admission.removeUpgraded(socket);

@@ -134,6 +134,8 @@ class WebSocketClientPort implements ClientPort {
   readonly #counters: Counters;
   /** The open connections, with the address that each comes from. */
   readonly #connections = new Map<ClientConnection, string>();
+  /** Those among them that nodes have opened. They count against no limit. */
+  readonly #nodeConnections = new Set<ClientConnection>();
   readonly #addresses = new AddressCounts();
   readonly #leaders: GroupLeaders;
   /** The replicas for groups of which this node has none, by group. */
@@ -181,7 +183,8 @@ class WebSocketClientPort implements ClientPort {
     const connection = new ClientConnection(this.#context, make, address);
     if (this.#isClosed) return connection.close(CloseCode.goingAway, "the node stops");
     const countFromAddress = address === "" ? 0 : this.#addresses.getCount(address);
-    const refusal = checkConnectionLimits(this.#limits, this.#connections.size, countFromAddress);
+    const count = this.#connections.size - this.#nodeConnections.size;
+    const refusal = checkConnectionLimits(this.#limits, count, countFromAddress);
     if (refusal !== null) {
       this.#counters.add(refusal.counter);
       return connection.close(refusal.code, refusal.reason);
@@ -194,8 +197,9 @@ class WebSocketClientPort implements ClientPort {
     // Many clients share this connection. The other node has already applied the limits to each.
     const limits = { ...this.#limits, inFlightMax: Infinity, inFlightBytesMax: Infinity, watchesMax: Infinity };
     const connection = new ClientConnection({ ...this.#context, limits }, make);
-    if (this.#isClosed) connection.close(CloseCode.goingAway, "the node stops");
-    else this.#add(connection, "");
+    if (this.#isClosed) return connection.close(CloseCode.goingAway, "the node stops");
+    this.#nodeConnections.add(connection);
+    this.#add(connection, "");
   }
 
   receiveRelay(node: number, message: Relay): void {
@@ -254,6 +258,7 @@ class WebSocketClientPort implements ClientPort {
     const address = this.#connections.get(connection);
     if (address !== undefined) this.#addresses.remove(address);
     this.#connections.delete(connection);
+    this.#nodeConnections.delete(connection);
     if (this.#connections.size > 0) return;
     this.#cancelChecks?.();
     this.#cancelChecks = null;
@@ -314,7 +319,10 @@ function checkConnectionLimits(
     return { code: CloseCode.overloaded, reason: `${why}: ask another replica`, counter };
   };
   if (count >= connectionsMax) {
-    return createRefusal("refused-too-many-connections", `${connectionsMax} clients are connected`);
+    return createRefusal(
+      "refused-too-many-connections",
+      `${connectionsMax} clients are connected (the node's limit connectionsMax)`,
+    );
   }
   if (countFromAddress < connectionsPerAddressMax) return null;
   const why = `your address has too many connections (limit ${connectionsPerAddressMax})`;
