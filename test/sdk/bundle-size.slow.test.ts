@@ -4,8 +4,8 @@ import { gzipSync } from "node:zlib";
 import { bundleForBrowser } from "./browser-bundle.ts";
 
 const BUNDLES = [
-  { program: 'export * from "quorate/lite"', bytesMax: 65_000 },
-  { program: 'export { connect } from "quorate"', bytesMax: 215_000 },
+  { program: 'export * from "quorate/lite"', bytesMax: 67_000 },
+  { program: 'export { connect } from "quorate"', bytesMax: 218_000 },
   { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 55_000 },
 ];
 

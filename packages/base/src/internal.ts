@@ -132,6 +132,7 @@ export {
   type ReviveMap,
   tagAsMap,
 } from "./value/cbor.ts";
+export { countStateValues, countValues, tooManyValues, UNCOUNTED_BYTES_MAX, VALUES_MAX } from "./value/count-values.ts";
 export { listDifferences } from "./value/differences.ts";
 export { type Encodable, type RequiresEncodable } from "./value/encodable.ts";
 export {
@@ -141,6 +142,7 @@ export {
   flawOfPrimitive,
   flawOfProperty,
   VALUE_DEPTH_MAX,
+  WALK_DEPTH_MAX,
 } from "./value/flaws.ts";
 export { findJobChange } from "./value/job-change.ts";
 export { findJsonLoss } from "./value/json-loss.ts";

@@ -171,6 +171,7 @@ export type { FeedEvent, FeedRequest } from "./rooms/keyed/room-feed.ts";
 export {
   checkRoomEdit,
   isRoomEdit,
+  mayHaveEmptyKey,
   type RoomEdit,
   type RoomEditResult,
   type RoomRecord,

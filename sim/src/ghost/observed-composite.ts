@@ -140,6 +140,10 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.freesSpace?.(request, machine, command) ?? false;
   }
 
+  countImportedValues(request: RequestId, machine: string, command: Uint8Array): number {
+    return this.inner.countImportedValues?.(request, machine, command) ?? 0;
+  }
+
   coordinates(request: RequestId, machine: string, command: Uint8Array): boolean {
     return this.inner.coordinates?.(request, machine, command) ?? false;
   }

@@ -42,6 +42,8 @@ export const EXEMPTIONS: Readonly<Record<string, string>> = {
 
   runnerBytesMax: "Needs the memory of a real process. It ends the runner, as methodMsMax does.",
 
+  "values in one command, query or record": "Cannot be made small. It is refused as commandBytesMax is, but earlier.",
+  "levels of nesting": "Cannot be made small. A client sends no such value.",
   "calls to one room": "A throughput. Further calls wait, until they meet waitingCommandsMax.",
   "rooms on one node": "The size of the disk. The simulator fills disks under all workloads.",
   groups: "The planner adds groups, and stops splitting at this number. No call is refused.",

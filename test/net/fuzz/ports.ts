@@ -1,9 +1,10 @@
-import type { Clock } from "@quorate/base";
+import { type Clock, VALUES_MAX } from "@quorate/base";
 import { type ClientFrame, DIRECT_ROUTE } from "@quorate/client";
 import { KV_NAME, kvMachine } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import {
+  type ClientPort,
   createClientPort,
   createPeerTransportOver,
   type ServedReplica,
@@ -21,10 +22,25 @@ import {
 import { ClientAccess } from "../../../packages/server/src/security/client-access.ts";
 import { hashOf } from "../../../packages/server/src/security/tokens.ts";
 import { guardClient } from "../../../packages/net/src/server/client-guard.ts";
+import { FILLERS, listOf, WAYS_IN } from "./bloat.ts";
 import { mutated, randomFrom } from "./mutate.ts";
 
 const TOKEN = "a token of the test";
 const bytes = new Uint8Array([1, 2, 3]);
+
+/** One in so many connections sends a request with too many values. */
+const BLOAT_PERIOD = 1_000;
+/** No mutation makes a request this long, and each bloated one is longer. */
+const BLOATED_BYTES_MIN = 10_000;
+
+/** Returns a request with too many values, or a message that has them itself. */
+function bloatedMessage(random: (below: number) => number): Uint8Array {
+  const filler = FILLERS[random(FILLERS.length)];
+  const way = Object.values(WAYS_IN)[random(Object.keys(WAYS_IN).length + 1)];
+  return way === undefined
+    ? listOf(filler, 3 * VALUES_MAX)
+    : encodeClientFrames([way(filler, VALUES_MAX + 1 + random(1_000))]);
+}
 
 /** A clock that stands still. `endTurn` runs what waits for the end of the turn. */
 class StillClock implements Clock {
@@ -146,11 +162,20 @@ function peerFrames(): readonly Uint8Array[] {
   return [...items.map((item) => joinItems([sender, item])), joinItems([sender, ...items])];
 }
 
+/** Without access control, so that only the size stands between the request and the replica. */
+function sendBloat(clients: ClientPort, random: (below: number) => number): void {
+  const caller = line();
+  clients.accept(caller.open);
+  caller.send(encodeClientHello({ cluster: "c", credential: "" }));
+  caller.send(bloatedMessage(random));
+  caller.end();
+}
+
 /** What the ports did with the frames. */
 export interface FuzzResult {
   readonly frames: number;
   readonly closed: number;
-  /** Requests that reached the replica, although the rights of the client do not allow them. */
+  /** Requests that reached the replica, although the rights of the client or their size do not allow them. */
   readonly leaked: number;
   /** Connections that the ports still count after all have ended. */
   readonly left: number;
@@ -165,10 +190,11 @@ export function fuzzPorts(seed: number, count: number): FuzzResult {
   const clock = new StillClock();
   let leaked = 0;
   const leak = (): void => void (leaked += 1);
+  const leakIfBloated = ({ length }: Uint8Array): void => void (length > BLOATED_BYTES_MIN && leak());
   const replica: ServedReplica = {
     submit: (request) => void (request.session !== 0 && leak()),
-    read: () => undefined,
-    watch: () => undefined,
+    read: (_level, _revision, _machine, query) => leakIfBloated(query),
+    watch: (_revision, _machine, request) => leakIfBloated(request),
     snapshot: leak,
     activate: leak,
     status: () => ({ revision: 1, leader: 1 }),
@@ -181,6 +207,7 @@ export function fuzzPorts(seed: number, count: number): FuzzResult {
     replica: () => replica,
     status: () => (leak(), {}),
     changeMembers: leak,
+    answerNodeRequest: (_topic, content) => leakIfBloated(content),
   });
   const grants = { read: ["app/"], write: ["app/"], lock: ["jobs/"], machines: [], metrics: false, admin: false };
   const access = new ClientAccess("c", [{ name: "t", sha256: hashOf(TOKEN), ...grants }]);
@@ -202,6 +229,7 @@ export function fuzzPorts(seed: number, count: number): FuzzResult {
   const limits = { clientFrameBytesMax: 1_000, clientQueueBytesMax: 1_000_000 };
   let closed = 0;
   for (let sent = 0; sent < count; sent++) {
+    if (sent % BLOAT_PERIOD === 0) sendBloat(clients, random);
     const caller = line();
     const isClient = random(2) === 0;
     if (isClient) {

@@ -1,12 +1,12 @@
-import { isObject, partsOf } from "@quorate/base";
+import { isObject, partsOf, WALK_DEPTH_MAX } from "@quorate/base";
 
 /**
  * Returns a copy in which no object occurs twice, as in a state. An object without a prototype becomes a plain one.
  * What a state cannot have is left as it is, for a clear error later.
  */
-export function copyValue<T>(value: T, isKept?: (object: object) => boolean): T {
-  if (typeof value !== "object" || value === null || isKept?.(value) === true) return value;
-  const copy = (part: unknown): unknown => copyValue(part, isKept);
+export function copyValue<T>(value: T, isKept?: (object: object) => boolean, depth: number = 0): T {
+  if (typeof value !== "object" || value === null || depth === WALK_DEPTH_MAX || isKept?.(value) === true) return value;
+  const copy = (part: unknown): unknown => copyValue(part, isKept, depth + 1);
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Object.prototype || prototype === null)
     return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, copy(part)])) as T;

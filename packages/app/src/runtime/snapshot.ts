@@ -5,7 +5,7 @@
  * visited. The method's own objects are copied, because their changes are undone after the call. Only a state
  * keeps its chunked containers.
  */
-import { cannotEncode, describePath, flawOfObject, isObject } from "@quorate/base";
+import { cannotEncode, describePath, flawOfObject, isObject, VALUE_DEPTH_MAX, WALK_DEPTH_MAX } from "@quorate/base";
 import { type Container, copyLeaf, isContainer, isIndex, isLeaf, shallowCopy } from "./copy-value.ts";
 import { type Draft, findDraft, lostProperty } from "./drafts.ts";
 import { Overlay } from "./overlay.ts";
@@ -18,6 +18,7 @@ const MATCH_FIELDS = new Set(["index", "input", "groups", "indices"]);
 interface Place {
   readonly parent: Place | null;
   readonly key: unknown;
+  readonly level: number;
   /** Absent while the parts of the object are being visited. */
   result?: object;
 }
@@ -50,7 +51,11 @@ class Snapshot {
 
   visit(value: unknown, parent: Place | null, key: unknown): unknown {
     if (!isObject(value)) return value;
-    const place: Place = { parent, key };
+    const place: Place = { parent, key, level: (parent?.level ?? 0) + 1 };
+    if (place.level > WALK_DEPTH_MAX)
+      throw new TypeError(
+        `a state, result or argument may have ${VALUE_DEPTH_MAX} levels, and a job ${WALK_DEPTH_MAX}. Flatten the value`,
+      );
     const first = this.places.get(value);
     if (first !== undefined) {
       if (first.result === undefined) throw new TypeError("a state, result or argument cannot contain itself");

@@ -3,7 +3,7 @@
  *
  * From log version 11 on, this decides the results of reducers, so other rules or words need a new log version.
  */
-import { describePath } from "./flaws.ts";
+import { describePath, WALK_DEPTH_MAX } from "./flaws.ts";
 
 const USE_JSON = "Use plain objects, arrays, strings, finite numbers, booleans and null";
 const USE_TEXT = "Pass date.toISOString() or date.getTime(), and let the worker make a Date of it";
@@ -21,6 +21,8 @@ export function findJobChange(job: unknown): string {
     if (typeof value === "number") return Number.isFinite(value) ? "" : flaw(String(value));
     if (typeof value !== "object") return flaw(`a ${typeof value}`);
     if (ancestors.has(value)) return flaw("a circular reference");
+    if (ancestors.size === WALK_DEPTH_MAX)
+      return `job has more than ${WALK_DEPTH_MAX} levels. Flatten it, or pass it as a string`;
     if (ArrayBuffer.isView(value)) return flaw("a typed array or a Buffer", USE_BASE64);
     if (Object.prototype.toString.call(value) === "[object Date]") return flaw("a Date", USE_TEXT);
     const keys = Object.keys(value);

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 
-import { decodeWithMaps, encodeWithMaps, QuorateError, reasonOf } from "@quorate/base";
+import { decodeWithMaps, encodeWithMaps, QuorateError, reasonOf, WALK_DEPTH_MAX } from "@quorate/base";
 import { checkNumerals, numeralsOfText } from "./exact-number.ts";
 
 /** JSON can be many times as long as the encoded value, and a line must fit in one string. */
@@ -8,11 +8,18 @@ const JSON_BYTES_MAX = 16 << 20;
 
 /** Parses JSON as a value for a room. Throws for a number that JavaScript would round to another integer, or to Infinity. */
 export function parseRoomJson(text: string): unknown {
-  return JSON.parse(text, (_name, value: unknown) => {
-    if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER)
-      throw new RangeError("an integer above 2^53 would be rounded");
-    return value;
-  });
+  const value: unknown = JSON.parse(text);
+  checkParsed(value, 0);
+  return value;
+}
+
+/** Unlike a reviver, this stops before the stack is exhausted. */
+function checkParsed(value: unknown, depth: number): void {
+  if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER)
+    throw new RangeError("an integer above 2^53 would be rounded");
+  if (typeof value !== "object" || value === null) return;
+  if (depth === WALK_DEPTH_MAX) throw new TypeError("the JSON is nested too deeply");
+  for (const part of Object.values(value)) checkParsed(part, depth + 1);
 }
 
 /** Returns `{ [field]: value }` if JSON keeps the encoded value exactly, and otherwise `{ cbor: base64 }`. */

@@ -13,6 +13,7 @@ import {
 import { createGroupLinks, type GroupLinks, type GroupLinksOptions } from "../routing/group-links.ts";
 import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
+import { findSizeRefusal } from "../request-size.ts";
 import { Requests } from "../requests/requests.ts";
 import type { Session } from "../requests/session.ts";
 import { Sessions } from "../sessions/sessions.ts";
@@ -275,15 +276,7 @@ export class GroupClient implements Caller {
   }
 
   #findRefusal(what: string, machine: string, bytes: Uint8Array): QuorateError | null {
-    if (this.#isClosed) return closedError(what);
-    const { requestBytesMax } = this.#limits;
-    if (bytes.length <= requestBytesMax) return null;
-    return new QuorateError(
-      "TOO_LARGE",
-      "not-applied",
-      `${what} has ${bytes.length} bytes, the limit is ${requestBytesMax}: it was not sent. Split it, or store it elsewhere and keep a reference here.`,
-      { machine, bytes: bytes.length, bytesMax: requestBytesMax },
-    );
+    return this.#isClosed ? closedError(what) : findSizeRefusal(what, machine, bytes, this.#limits);
   }
 }
 

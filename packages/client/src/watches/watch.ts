@@ -1,6 +1,8 @@
 import { QuorateError, sameBytes } from "@quorate/base";
 import { clusterReplacedError, type Reply } from "@quorate/machine";
 import type { ErrorFrame, EventFrame, ServerFrame } from "../connections/dial.ts";
+import type { ClientLimits } from "../limits.ts";
+import { findSizeRefusal } from "../request-size.ts";
 import { FINAL_CODES, parseCode } from "../retry/final-codes.ts";
 import type { ResponseHandler, Link } from "../connections/link.ts";
 
@@ -41,6 +43,7 @@ export interface WatchOptions {
   readonly machine: string;
   /** Returns the encoded watch request for all events after the given revision. */
   readonly request: (afterRevision: number) => Uint8Array;
+  readonly limits: ClientLimits;
   readonly windowBytes: number;
   /** The watch fails if all replicas refuse it as `OVERLOADED` for this long, in milliseconds. */
   readonly overloadedMs: number;
@@ -118,8 +121,10 @@ export class Watch implements ResponseHandler {
     this.#events = [];
     this.#nextEventIndex = 0;
     this.#consumedBytes = 0;
-    const { machine, windowBytes, request } = this.#options;
+    const { machine, windowBytes, request, limits } = this.#options;
     const bytes = request(this.#afterRevision);
+    const refusal = findSizeRefusal(`The watch of "${machine}"`, machine, bytes, limits);
+    if (refusal !== null) return this.end(refusal);
     const minRevision = Math.max(this.#afterRevision, this.#owner.minRevision());
     this.#link = link;
     const { group } = this.#owner;

@@ -75,7 +75,7 @@ export class Watches implements WatchOwner {
     const { clock, limits } = this.#options;
     const { timeoutMs = 0, signal, newestOnly = false, [ENDS_WITH_CLUSTER]: endsWithCluster = false } = options;
     const { watchWindowBytes: windowBytes, timeoutMs: overloadedMs } = limits;
-    const watch = new Watch(this, { machine, request, windowBytes, overloadedMs, newestOnly, endsWithCluster });
+    const watch = new Watch(this, { machine, request, limits, windowBytes, overloadedMs, newestOnly, endsWithCluster });
     this.#openWatches.add(watch);
     watch.onEnd = limitCall(clock, timeoutMs, signal, (code, why) =>
       watch.end(new QuorateError(code, "not-applied", `The watch of "${machine}" ended: ${why}.`)),

@@ -16,9 +16,12 @@ import {
   type RangeRead,
   type ReadTransaction,
   type KvTransaction,
+  refused,
   type TransactionOperation,
 } from "../machine/command.ts";
-
+import { NESTING_MAX } from "../machine/codecs.ts";
+import { KV_LIMITS } from "../machine/limits.ts";
+import { toKvError } from "./errors.ts";
 import { encodeValue, checkKey, toEntries, toEntry, toKeyRange, type LifetimeOptions } from "./entry.ts";
 import type {
   Compared,
@@ -168,6 +171,13 @@ function createTransaction(
   };
 }
 
+/** Refuses what no store can decode, before encoding it exhausts the stack. A store may have a lower limit. */
+function limitNesting({ operations, otherwise }: KvTransaction, depth: number): void {
+  if (depth === NESTING_MAX) throw toKvError(refused("TOO_MANY", "nested transactions", depth, KV_LIMITS.nestingMax));
+  for (const each of operations) if (each.kind === "transaction") limitNesting(each, depth + 1);
+  for (const each of otherwise) if (each.kind === "transaction") limitNesting(each, depth + 1);
+}
+
 /**
  * Converts a read-only transaction to a query, which needs no write to the log. Returns null if any
  * operation is not a range read, for instance a nested transaction.
@@ -237,7 +247,9 @@ export class TransactionBuilder {
    */
   async commit(options: CallOptions = {}): Promise<TransactionResult> {
     argument.checkArguments("transaction.commit", BUILDER_ARGUMENTS.commit, arguments);
-    return this.#send(createTransaction(this.#when, this.#do, this.#otherwise), options);
+    const transaction = createTransaction(this.#when, this.#do, this.#otherwise);
+    limitNesting(transaction, 0);
+    return this.#send(transaction, options);
   }
 
   static {

@@ -51,7 +51,7 @@ import type { WatchEvent } from "./watch.ts";
  */
 const TEXT_LENGTH_MAX = 1 << 20;
 export const LIST_LENGTH_MAX: number = 1 << 20;
-const NESTING_MAX = 16;
+export const NESTING_MAX = 16;
 
 export const nonNegativeInteger: Check<number> = checkInt(0, Number.MAX_SAFE_INTEGER);
 const count = nonNegativeInteger;

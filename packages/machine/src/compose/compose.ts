@@ -45,7 +45,9 @@ import { SESSION_MACHINE, sessionCommands } from "../session/command.ts";
 import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { SessionTable } from "../session/table.ts";
-import type { Image, MachineDefinition, Restore, Shape, Watcher } from "../contract/state-machine.ts";
+import type { Image, MachineDefinition, Restore, Shape, StateMachine, Watcher } from "../contract/state-machine.ts";
+import type { ImportTarget } from "../contract/extensions.ts";
+import { mayHaveEmptyKey } from "../rooms/keyed/room-edits.ts";
 import { traceItems, traceWork } from "../contract/traced-work.ts";
 import { machineNameOf } from "../contract/versions.ts";
 
@@ -278,6 +280,20 @@ class ComposedMachine implements Composite {
       // A command that throws changes nothing.
       return false;
     }
+  }
+
+  countImportedValues({ session }: RequestId, machine: string, command: Uint8Array): number {
+    const active = mayHaveEmptyKey(command) ? this.#activeMachines.find(machineNameOf(machine)) : undefined;
+    const target: (StateMachine<Shape> & Partial<ImportTarget>) | undefined = active?.machine;
+    if (target?.countImportedValues === undefined) return 0;
+    let decoded: unknown;
+    try {
+      decoded = active!.definition.codecs.command.decode(command);
+    } catch {
+      // The log decodes it in the same way, and tells the sender what is wrong.
+      return 0;
+    }
+    return target.countImportedValues(decoded, session);
   }
 
   weighReducers(): number {

@@ -102,6 +102,8 @@ export interface Composite {
   freesSpace?(request: RequestId, machine: string, command: Uint8Array): boolean;
   /** Returns whether a command may use the margin of full disks or memory. Changes nothing, and never throws. */
   coordinates?(request: RequestId, machine: string, command: Uint8Array): boolean;
+  /** Returns the number of values in the state that a command would import into a room; 0 for any other command. */
+  countImportedValues?(request: RequestId, machine: string, command: Uint8Array): number;
   /** Returns the rough size of the states of all reducers without rooms, and of the keys of `kv`, in bytes. */
   weighReducers?(): number;
   listHistories?(): readonly MachineHistory[];

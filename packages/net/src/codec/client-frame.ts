@@ -1,6 +1,7 @@
 import {
   checkBoolean,
   copyOf,
+  countValues,
   decodePooledTuple,
   expectBytes,
   expectInt,
@@ -9,6 +10,7 @@ import {
   plainBytes,
   type Reason,
   REASONS,
+  VALUES_MAX,
 } from "@quorate/base";
 import {
   type ClientFrame,
@@ -55,6 +57,16 @@ const WINDOW_BYTES_MAX = 2 ** 32 - 1;
  */
 const NO_REQUEST_ID = 0;
 
+/** Every valid message of up to 1 MiB is within this, and clients put only one frame into a larger one. */
+const MESSAGE_VALUES_MAX = 2 * VALUES_MAX;
+/** No byte of a tuple counts more than eight times. */
+const UNCOUNTED_MESSAGE_BYTES_MAX = MESSAGE_VALUES_MAX / 8;
+
+function limitValues(message: Uint8Array): void {
+  if (countValues(message) > MESSAGE_VALUES_MAX)
+    throw new BadFrame(`more than ${MESSAGE_VALUES_MAX} values in a message: send fewer frames in each`);
+}
+
 function expectHello(items: readonly Item[], length: number): Item {
   const item = items[0];
   if (items.length !== 1 || item === undefined || item[0] !== ClientTag.hello)
@@ -74,6 +86,7 @@ export function encodeClientHello(hello: ClientHello): Uint8Array {
  * @throws BadFrame for anything but exactly one hello.
  */
 export function decodeClientHello(frame: Uint8Array): ClientHello {
+  limitValues(frame);
   return decodeFrame(frame, (items) => {
     const item = expectHello(items, 3);
     return { cluster: readText(item[1]), credential: readText(item[2]) };
@@ -180,6 +193,7 @@ export function encodeClientFrames(frames: readonly ClientFrame[]): Uint8Array {
  * @throws BadFrame if any frame is invalid, even if all others are valid.
  */
 export function decodeClientFrames(message: Uint8Array): readonly ClientFrame[] {
+  if (message.length > UNCOUNTED_MESSAGE_BYTES_MAX) limitValues(message);
   return decodeFrame(message, decodeClientItems, decodePooledTuple);
 }
 

@@ -9,12 +9,16 @@ import type { Socket, SocketEvents } from "../socket.ts";
 import { type RequestFrame, errorFrame, type PortContext, type ServedReplica } from "./port-context.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { RefusalFences } from "./refusal-fences.ts";
+import { findSizeRefusal } from "./request-size.ts";
 
 type NodeRequestFrame = Extract<ClientFrame, { kind: "node-request" }>;
 type ReadFrame = Extract<RequestFrame, { kind: "read" }>;
 
 /** While a message of a client is arriving, the client gets a sign of life at this interval. */
 const RECEIPT_MS = 250;
+
+/** What a status counts in the send queue until it is encoded. Its request has only a few bytes. */
+const STATUS_BYTES = 32 << 10;
 
 let lastConnectionId = 0;
 
@@ -247,7 +251,7 @@ export class ClientConnection {
         this.#readers.get(frame.id)?.giveUp();
         return this.#watches.close(frame.id);
       case "status":
-        return this.#writer.write({ kind: "status", id: frame.id, status: this.#port.status() });
+        return this.#sendStatus(frame.id);
       case "node-request":
         return this.#answerNodeRequest(frame);
       case "ping":
@@ -258,12 +262,21 @@ export class ClientConnection {
     }
   }
 
-  #answerNodeRequest({ id, topic, content }: NodeRequestFrame): void {
+  #sendStatus(id: number): void {
+    if (this.#writer.queuedBytes > this.#port.limits.clientQueueBytesMax)
+      this.#writer.write(errorFrame(id, this.#createOverloadError("requests"), 0));
+    else this.#writer.write({ kind: "status", id, status: this.#port.status() }, STATUS_BYTES);
+  }
+
+  #answerNodeRequest(frame: NodeRequestFrame): void {
+    const { id, topic, content } = frame;
     if (this.#isInUse(id)) return this.#closeForId(id);
     const answer = (error: QuorateError | null, bytes: Uint8Array): void => {
       if (error !== null) this.#writer.write(errorFrame(id, error, 0));
       else this.#writer.write({ kind: "reply", id, revision: 0, logTimeMs: 0, bytes }, bytes.length);
     };
+    const sizeError = findSizeRefusal(frame);
+    if (sizeError !== null) return answer(sizeError, EMPTY_REPLY.bytes);
     if (!this.#hasRoom(content.length)) return answer(this.#createOverloadError("requests"), EMPTY_REPLY.bytes);
     this.#addInFlight(id, content.length);
     this.#port.answerNodeRequest(topic, content, (error, bytes) => {
@@ -272,15 +285,16 @@ export class ClientConnection {
   }
 
   #handleRequest(frame: RequestFrame): void {
-    const { limits, self } = this.#port;
+    const { self } = this.#port;
     if (this.#isInUse(frame.id)) return this.#closeForId(frame.id);
     const fenceError = frame.kind === "call" ? this.#fences.check(frame) : null;
-    if (fenceError !== null) return this.#refuse(frame, fenceError);
+    const refusal = fenceError ?? findSizeRefusal(frame);
+    if (refusal !== null) return this.#refuse(frame, refusal);
     const replica = this.#port.replica(frame.group, frame.passOn);
     if (replica === null) return this.#refuse(frame, notServedError(frame, self.node));
     const bytes = countRequestBytes(frame);
     if (frame.kind === "watch") {
-      if (this.#watches.count < limits.watchesMax) return this.#watches.start(frame, replica);
+      if (this.#watches.hasCapacityFor(frame)) return this.#watches.start(frame, replica);
       return this.#refuse(frame, this.#createOverloadError("watches"));
     }
     // A client's own backlog must not keep out its renewals.

@@ -15,6 +15,7 @@ import type { NetLimits } from "../limits.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
 import type { Access, CertificateOwner, Rights } from "./access.ts";
 import { RefusalFences } from "./refusal-fences.ts";
+import { findSizeRefusal } from "./request-size.ts";
 
 /** A request that opens a session. */
 interface Opening {
@@ -228,6 +229,12 @@ class ClientGuard {
   #admit(frame: ClientFrame): boolean {
     // A cancelled request gets no reply, so no call may wait for one.
     if (frame.kind === "cancel" && this.#openingRequests.delete(frame.id)) this.#resumeCallsSoon();
+    // The check of rights decodes the request.
+    const sizeError = findSizeRefusal(frame);
+    if (sizeError !== null) {
+      this.#refuse({ id: frame.id, code: sizeError.code, message: sizeError.message });
+      return false;
+    }
     const refusal = this.#rights!.findRefusal(frame);
     if (refusal !== null) {
       this.#options.counters.add("refused-requests");

@@ -8,6 +8,9 @@ import type { PullableWatches } from "./watch-puller.ts";
 /** A request to start a watch. */
 export type WatchFrame = Extract<RequestFrame, { kind: "watch" }>;
 
+/** For watches with such requests, the limit on their number is enough. */
+const SMALL_REQUEST_BYTES = 4_096;
+
 /**
  * The watches of one client connection. They share its send queue: while too many bytes wait there,
  * no watch pulls events. Then the watches continue in turn.
@@ -18,6 +21,9 @@ export class ClientWatches implements PullableWatches {
   readonly #writer: TurnWriter<ServerFrame>;
   readonly #refuse: (frame: WatchFrame, error: QuorateError) => void;
   readonly #watches = new Map<number, ServedWatch>();
+  /** The sizes of the requests above `SMALL_REQUEST_BYTES`, by id, and their sum. */
+  readonly #largeRequests = new Map<number, number>();
+  #largeBytes = 0;
   /** The watches that may have events, in the order in which they may pull. */
   readonly #ready = new Set<ServedWatch>();
 
@@ -34,8 +40,15 @@ export class ClientWatches implements PullableWatches {
     this.#refuse = refuse;
   }
 
-  get count(): number {
-    return this.#watches.size;
+  /** The replica may keep the request of a watch until the watch ends. */
+  hasCapacityFor({ request }: WatchFrame): boolean {
+    const { watchesMax, inFlightBytesMax } = this.#port.limits;
+    if (this.#watches.size >= watchesMax) return false;
+    return (
+      request.length <= SMALL_REQUEST_BYTES ||
+      this.#largeBytes === 0 ||
+      this.#largeBytes + request.length <= inFlightBytesMax
+    );
   }
 
   has(id: number): boolean {
@@ -60,6 +73,10 @@ export class ClientWatches implements PullableWatches {
       ended: () => this.close(id),
     });
     this.#watches.set(id, watch);
+    if (request.length > SMALL_REQUEST_BYTES) {
+      this.#largeRequests.set(id, request.length);
+      this.#largeBytes += request.length;
+    }
     replica.watch(
       minRevision,
       machine,
@@ -67,7 +84,7 @@ export class ClientWatches implements PullableWatches {
       () => watch.wake(),
       (error, watcher) => {
         if (error === null) return watch.attachWatcher(watcher);
-        if (this.#watches.delete(id)) this.#refuse(frame, error);
+        if (this.#forget(id)) this.#refuse(frame, error);
       },
     );
   }
@@ -80,9 +97,15 @@ export class ClientWatches implements PullableWatches {
   close(id: number): void {
     const watch = this.#watches.get(id);
     if (watch === undefined) return;
-    this.#watches.delete(id);
+    this.#forget(id);
     this.#ready.delete(watch);
     watch.close();
+  }
+
+  #forget(id: number): boolean {
+    this.#largeBytes -= this.#largeRequests.get(id) ?? 0;
+    this.#largeRequests.delete(id);
+    return this.#watches.delete(id);
   }
 
   closeAll(): void {

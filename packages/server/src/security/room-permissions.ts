@@ -1,6 +1,6 @@
 import { APP_MACHINE } from "@quorate/app";
 import { decodeWithMaps } from "@quorate/base";
-import { isRoomEdit, isRoomUpload, type Span } from "@quorate/machine";
+import { isRoomEdit, isRoomUpload, mayHaveEmptyKey, type Span } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey, routingKeyOfRoom } from "@quorate/ranges";
 import type { RoomUse } from "./permission.ts";
 import type { Grants } from "./tokens.ts";
@@ -27,13 +27,7 @@ export const ROOM_USES: Readonly<Record<"command" | "query" | "watch", (bytes: U
 
 /** Whether a command replaces or deletes a room without its reducer. */
 export function editsRoom(bytes: Uint8Array): boolean {
-  // The first bytes of the CBOR rule out most commands: those that are no pair, and pairs that begin with a key.
-  const head = bytes[0] ?? 0;
-  const next = bytes[1] ?? 0;
-  if (
-    head === 0x82 ? (next > 0x60 && next < 0x78) || (next === 0x78 && bytes[2] !== 0) : head < 0x98 || head >> 5 === 5
-  )
-    return false;
+  if (!mayHaveEmptyKey(bytes)) return false;
   const command = decodeOrNull(bytes);
   return Array.isArray(command) && command[0] === "" && (isRoomEdit(command[1]) || isRoomUpload(command[1]));
 }

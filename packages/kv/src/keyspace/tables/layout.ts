@@ -2,7 +2,16 @@
  * The keys and values in which a tenant of a table is stored. Replicas and clients of all releases compute them, so they
  * must never change. docs/internals/protocol-tables.md describes them.
  */
-import { concatenate, decodeCbor, encodeCbor, isDatePrototype, isResourceFailure } from "@quorate/base";
+import {
+  concatenate,
+  countValues,
+  decodeCbor,
+  encodeCbor,
+  isDatePrototype,
+  isResourceFailure,
+  UNCOUNTED_BYTES_MAX,
+  VALUES_MAX,
+} from "@quorate/base";
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -150,14 +159,24 @@ export function encodeRecord({ row, migration }: StoredRecord): Uint8Array {
 
 /** Returns null for bytes that are no record. */
 export function decodeRecord(bytes: Uint8Array): StoredRecord | null {
-  const [first = 0, second = 0] = bytes;
-  const start =
-    first === CBOR_SHORT_TEXT ? 2 + second : first > CBOR_TEXT && first < CBOR_SHORT_TEXT ? 1 + first - CBOR_TEXT : 0;
+  const start = findRowStart(bytes);
   const migration = start === 0 ? "" : tryToDecode(bytes.subarray(0, start));
   const row = tryToDecode(start === 0 ? bytes : bytes.subarray(start));
   return typeof row === "object" && row !== null && typeof migration === "string"
     ? { row: row as Row, migration }
     : null;
+}
+
+/** Returns the values of a record if they exceed `VALUES_MAX`; otherwise 0. */
+export function countExcessValues(record: Uint8Array): number {
+  if (record.length <= UNCOUNTED_BYTES_MAX) return 0;
+  const values = countValues(record.subarray(findRowStart(record)));
+  return values > VALUES_MAX ? values : 0;
+}
+
+function findRowStart([first = 0, second = 0]: Uint8Array): number {
+  if (first === CBOR_SHORT_TEXT) return 2 + second;
+  return first > CBOR_TEXT && first < CBOR_SHORT_TEXT ? 1 + first - CBOR_TEXT : 0;
 }
 
 function tryToDecode(bytes: Uint8Array): unknown {

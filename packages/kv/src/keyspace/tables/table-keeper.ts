@@ -19,9 +19,10 @@
  * - In a log without the rule `keepsIndexes`, `keepIndexes` changes nothing, so old logs replay to the same state.
  * - Raw writes can damage layouts and entries. So bad stored data is refused or ignored, and never fails an assertion.
  */
+import { VALUES_MAX } from "@quorate/base";
 import { type Access, findRefusal, type MachineContext, refuse, rulesOf } from "@quorate/machine";
 import { ALL_KEYS, type Span, spanOfKey } from "@quorate/ranges";
-import type { Delete, Put } from "../../machine/command.ts";
+import { type Delete, type Put, refused } from "../../machine/command.ts";
 import { type KeyState, nullIfDeleted } from "../../machine/key-state.ts";
 import type { Step } from "../../machine/step.ts";
 import type { Store } from "../../machine/store.ts";
@@ -29,6 +30,7 @@ import { toReason } from "../machine/refusal-reason.ts";
 import { KEYSPACE_MACHINE, prefixSpan, spanOfTenant } from "../routing.ts";
 import {
   BadField,
+  countExcessValues,
   decodeLayout,
   decodeRecord,
   encodeRecord,
@@ -46,6 +48,7 @@ import {
   type Row,
   stopsWrites,
   type StoredIndex,
+  type StoredRecord,
   TABLE_KEYSPACES,
   uniquePartOf,
   withChanges,
@@ -127,7 +130,9 @@ export class TableKeeper {
     if (!changes.some(isOfTable) || !this.#isInForce) return NOTHING;
     const [accesses, claimed, tenants]: [Access[], Claimed[], Set<Tenant>] = [[], [], new Set()];
     try {
-      for (const state of changes.filter(isOfTable)) {
+      const changed = changes.filter(isOfTable);
+      for (const state of changed) this.#limitValues(state);
+      for (const state of changed) {
         const tenant = this.#tenantOfRecord(state.key);
         if (tenant === null) continue;
         if (!tenants.has(tenant)) accesses.push({ span: spanOfKey(tenant.prefix + LAYOUT_KEY), writes: false });
@@ -163,7 +168,8 @@ export class TableKeeper {
   listReads(command: RecordCommand): readonly (string | Span)[] {
     const tenant = this.#tenantOfRecord(command.key);
     if (tenant === null) return [];
-    const next = command.action === "update" ? this.#updatedRow(command) : (decodeRecord(command.value)?.row ?? null);
+    const next =
+      command.action === "update" ? this.#updatedRow(command) : (this.#decodeSent(command.value)?.row ?? null);
     const rows = [rowOf(this.#store.get(command.key)), next];
     const { prefix } = tenant;
     const recordKey = command.key.slice(prefix.length);
@@ -208,9 +214,21 @@ export class TableKeeper {
     return rulesOf(this.#context.logVersion).keepsIndexes;
   }
 
+  /** A tenant without a layout may get one later, so this applies to all keys of tables. */
+  #limitValues({ value }: KeyState): void {
+    const values = countExcessValues(value);
+    if (values > 0 && rulesOf(this.#context.logVersion).limitsRecordValues)
+      refuse(toReason(refused("TOO_MANY", "values in a record", values, VALUES_MAX)));
+  }
+
+  #decodeSent(value: Uint8Array): StoredRecord | null {
+    const isRefused = countExcessValues(value) > 0 && rulesOf(this.#context.logVersion).limitsRecordValues;
+    return isRefused ? null : decodeRecord(value);
+  }
+
   #updatedRow({ key, value, migration }: RecordCommand): Row | null {
     const stored = this.#store.get(key);
-    const [old, changes] = [stored && decodeRecord(stored.value), decodeRecord(value)];
+    const [old, changes] = [stored && decodeRecord(stored.value), this.#decodeSent(value)];
     return old?.migration === migration && changes !== null ? withChanges(old.row, changes.row) : null;
   }
 

@@ -7,6 +7,7 @@ import { type Batcher, LOW_SPACE_BATCH_SHARE } from "./batcher.ts";
 import type { EngineView } from "../engine/engine-view.ts";
 import type { FullDiskPolicy } from "./full-disk.ts";
 import { findMemoryRefusal, findReadRefusal } from "./full-memory.ts";
+import { findImportRefusal } from "./large-imports.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import { admits, type CommandTraits, type Shortage } from "./shortage-policy.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
@@ -59,7 +60,11 @@ export class Admission {
         return overloaded(group, "waitingCommandsMax", waitingCommandsMax, request);
       if (waitingBytes >= room * waitingBytesMax) return overloaded(group, "waitingBytesMax", waitingBytesMax, request);
     }
-    const { rows } = this.#applier.composite;
+    const { composite } = this.#applier;
+    const imported = composite.countImportedValues?.(request, machine, command) ?? 0;
+    const importRefusal = imported === 0 ? null : findImportRefusal(this.#context, imported, request);
+    if (importRefusal !== null) return importRefusal;
+    const { rows } = composite;
     const readRefusal =
       rows?.isWhole === false ? findReadRefusal(this.#context, rows.weigh(machine, command), request) : null;
     if (readRefusal !== null || !this.#context.directory.hasFullMemory) return readRefusal;

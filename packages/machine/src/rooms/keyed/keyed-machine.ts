@@ -61,6 +61,7 @@ import { type FeedRequest, RoomFeed } from "./room-feed.ts";
 import { RoomShards } from "./room-shards.ts";
 import { isRestart } from "./machine-commands.ts";
 import { LeaderView } from "./leader-view.ts";
+import { countSealedValues } from "../state/state-codec.ts";
 import { isOutcomePiece, isRoomUpload, RoomUploads } from "./room-uploads.ts";
 import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import {
@@ -200,6 +201,13 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   freesSpace([key, command]: readonly [string, Command], at: At): boolean {
     return key === "" ? isRoomDeletion(command) : this.#weighGrowth(key, command, at) < 0;
+  }
+
+  countImportedValues([key, command]: readonly [string, Command], session: number): number {
+    if (key !== "") return 0;
+    if (isRoomEdit(command)) return command.record === null ? 0 : countSealedValues(command.record[0]);
+    const state = isRoomUpload(command) ? this.#uploads.peekWhole(session, command) : null;
+    return state === null ? 0 : countSealedValues(state);
   }
 
   /** Runs the reducer on trial. Creating or deleting a room counts as infinite. */

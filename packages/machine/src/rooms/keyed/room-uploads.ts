@@ -81,7 +81,7 @@ export class RoomUploads {
       total,
       checksum,
     } = upload;
-    const earlier = this.open.find((each) => each[0] === session && each[1] === key && each[2] === checksum);
+    const earlier = this.#find(session, upload);
     const pieces = offset === 0 ? [] : (earlier?.[3] ?? []);
     if (pieces.reduce((sum, { length }) => sum + length, 0) !== offset) return "gap";
     const isLast = offset + piece.length === total;
@@ -91,6 +91,18 @@ export class RoomUploads {
     const others = this.open.filter((each) => each !== earlier);
     this.open = isLast ? others : [...others, [session, key, checksum, [...pieces, piece]]];
     return result;
+  }
+
+  /** Returns the state that `upload` would complete; null if it is not the last piece. */
+  peekWhole(session: number, upload: RoomUpload): Uint8Array | null {
+    const [piece] = upload.record;
+    if (upload.offset + piece.length !== upload.total) return null;
+    const pieces = upload.offset === 0 ? [] : (this.#find(session, upload)?.[3] ?? []);
+    return concatenate([...pieces, piece]);
+  }
+
+  #find(session: number, { uploadRoom, checksum }: RoomUpload): OpenUpload | undefined {
+    return this.open.find((each) => each[0] === session && each[1] === uploadRoom && each[2] === checksum);
   }
 
   addOutcomePiece({ outcomePiece: id, bytes }: OutcomePiece): void {

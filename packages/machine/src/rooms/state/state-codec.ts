@@ -9,6 +9,7 @@
  * An index counts the objects that come before in the CBOR.
  */
 import {
+  countStateValues,
   decodeCbor,
   decodeValue,
   encodePreparedAsView,
@@ -85,6 +86,14 @@ export function decodeSealed(bytes: Uint8Array, revive: ReviveMap | null = reviv
   const links = readLinks(bytes);
   const tree = links === null ? bytes : bytes.subarray(HEAD_BYTES + links.size * LINK_BYTES);
   return sealDecoded(decodeValue(tree, revive), links);
+}
+
+/** See `countStateValues`. The bytes may be malformed. */
+export function countSealedValues(bytes: Uint8Array): number {
+  if (!hasLinks(bytes) || bytes.length < HEAD_BYTES) return countStateValues(bytes);
+  const linkCount = new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getUint32(1);
+  const tree = bytes.subarray(HEAD_BYTES + linkCount * LINK_BYTES);
+  return tree.length === 0 ? 0 : linkCount + countStateValues(tree);
 }
 
 /** Returns the sealed items of an encoded list. The list is not frozen, because V8 reads frozen lists slowly. */

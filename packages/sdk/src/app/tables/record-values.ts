@@ -1,7 +1,8 @@
 /** Converts between the records of a program and stored ones, by the schema and the migrations of its definition. */
 import { checksNothing, isPlainObject, MISSING, validate } from "@quorate/app";
-import { argument, decodeCbor, encodeCbor, REASONS, reasonOf, sameBytes } from "@quorate/base";
+import { argument, decodeCbor, encodeCbor, REASONS, reasonOf, sameBytes, tooManyValues } from "@quorate/base";
 import {
+  countExcessValues,
   decodeRecord,
   encodeField,
   encodeRecord,
@@ -183,11 +184,15 @@ export function encodeChecked(tenant: Place, recordKey: string, row: Row): Uint8
 }
 
 function encodeOrFail(tenant: Place, recordKey: string, encode: () => Uint8Array): Uint8Array {
+  let bytes: Uint8Array;
   try {
-    return encode();
+    bytes = encode();
   } catch (error) {
     throw tableError(tenant, recordKey, `the record is invalid: ${reasonOf(error).replace(/\.$/u, "")}`);
   }
+  const values = countExcessValues(bytes);
+  if (values > 0) throw tooManyValues(`A record of table "${tenant.table.name}"`, values);
+  return bytes;
 }
 
 function checkBySchema(tenant: Place, recordKey: string, record: unknown): Row {

@@ -1,0 +1,25 @@
+import { countValues, QuorateError, tooManyValues, UNCOUNTED_BYTES_MAX, VALUES_MAX } from "@quorate/base";
+import type { ClientLimits } from "./limits.ts";
+
+/**
+ * Returns `TOO_LARGE` for a request that a node would refuse, or that could end a node of an earlier release.
+ *
+ * @param what - the subject of the message.
+ */
+export function findSizeRefusal(
+  what: string,
+  machine: string,
+  bytes: Uint8Array,
+  { requestBytesMax }: ClientLimits,
+): QuorateError | null {
+  if (bytes.length > requestBytesMax)
+    return new QuorateError(
+      "TOO_LARGE",
+      "not-applied",
+      `${what} has ${bytes.length} bytes, the limit is ${requestBytesMax}: it was not sent. Split it, or store it elsewhere and keep a reference here.`,
+      { machine, bytes: bytes.length, bytesMax: requestBytesMax },
+    );
+  if (bytes.length <= UNCOUNTED_BYTES_MAX) return null;
+  const values = countValues(bytes);
+  return values <= VALUES_MAX ? null : tooManyValues(what, values);
+}
