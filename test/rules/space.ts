@@ -7,8 +7,8 @@ const STORIES = "test/cluster/disk-space/known-stories.slow.test.ts";
 export const SPACE: readonly Removal[] = [
   removal(65, "growth is accepted until a write fails", STORIES, [
     "log/src/host/upkeep/space-account.ts",
-    "if (!checkpointsFit) return",
-    'if (!isBlocked) return facts.isLogExhausted ? "regaining" : "low";\n  if (!checkpointsFit) return',
+    "if (!checkpointsFit || isBlocked",
+    'if (!isBlocked) return { level: facts.isLogExhausted ? "full" : "low", isPassing: facts.isLogExhausted };\n  if (!checkpointsFit || isBlocked',
   ]),
   removal(65, "the log takes the space of checkpoints", "test/log/wal/disk-full.test.ts", [
     "log/src/wal/segment.ts",

@@ -19,7 +19,7 @@ async function startOldPeer(node: number, ports: readonly number[]) {
   const machines = [{ name: "session", versionMin: 1, versionMax: 9 }];
   transport.announce(
     { node, incarnation: 1, life: 1, unit: 0, unitAtStart: 0 },
-    { kind: "announcement", machines, limits: {}, settings: {}, addresses: [], diskFull: false },
+    { kind: "announcement", machines, limits: {}, settings: {}, addresses: [] },
   );
   const heard = new Set<string>();
   transport.open(

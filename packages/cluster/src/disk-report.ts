@@ -82,14 +82,14 @@ export class DiskReport implements NodePart {
   }
 
   #describe(
-    { bytesToAdd, bytesToDelete }: NonNullable<HostStatus["diskShortage"]>,
+    { isPassing, bytesToAdd, bytesToDelete }: NonNullable<HostStatus["diskShortage"]>,
     use: HostStatus["diskUse"],
   ): ShortageFields {
-    const { capacityBytes = 0, fileSystemBytes = 0, usedShare = 1 } = use ?? {};
+    const { capacityBytes = 0, fileSystemBytes = 0 } = use ?? {};
     const neededBytes = capacityBytes + bytesToAdd;
     const exceedsBudget = neededBytes > (this.#budgetBytes ?? Infinity);
     let diskRemedy: ShortageFields["diskRemedy"] = exceedsBudget ? "raise-budget" : "add-space";
-    if (usedShare < 1 || bytesToDelete === 0) diskRemedy = "wait";
+    if (isPassing || bytesToDelete === 0) diskRemedy = "wait";
     else if (bytesToDelete !== null && this.#isAllDataDeletable) diskRemedy = "delete";
     return {
       diskRemedy,

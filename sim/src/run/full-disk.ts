@@ -46,7 +46,7 @@ export function fillDiskOf(
 ): () => void {
   const freeDisk = node.disk.fill({ freeBytes: 0, copiesOnWrite: false });
   let isOver = false;
-  const isEnough = (): boolean => isOver || node.isDiskFull || !mustHandOver();
+  const isEnough = (): boolean => isOver || node.staysFull || !mustHandOver();
   void writeLargeValues(world, client, isEnough);
   return () => {
     isOver = true;

@@ -164,13 +164,13 @@ export class Phases {
     const mustHandOver = (): boolean => leadsSparingGroup(world, this.#core, leader);
     this.#dense.watchTransfers(false);
     const freeDisk = fillDiskOf(world, leader, client, mustHandOver);
-    await this.#runUntil(time.nowMs + FILLED_MS_MAX, () => leader.isDiskFull || !mustHandOver());
+    await this.#runUntil(time.nowMs + FILLED_MS_MAX, () => leader.staysFull || !mustHandOver());
     await this.#await("K7", () =>
-      leader.isDiskFull && mustHandOver()
+      leader.staysFull && mustHandOver()
         ? `node ${leader.id} leads with a full disk, but must hand over: ${describeNode(world, leader)}`
         : "",
     );
-    if (leader.isDiskFull && !mustHandOver()) world.coverage.hit("leader with a full disk handed over");
+    if (leader.staysFull && !mustHandOver()) world.coverage.hit("leader with a full disk handed over");
     freeDisk();
     this.#dense.watchTransfers(true);
   }

@@ -94,6 +94,11 @@ export class VirtualNode implements End {
   }
 
   /** Whether the process has noticed that the disk is full. */
+  /** Whether the disk is full, and checkpoints will not change that. */
+  get staysFull(): boolean {
+    return this.running?.node.host!.status().diskShortage?.isPassing === false;
+  }
+
   get isDiskFull(): boolean {
     return this.running?.node.host!.status().diskFull ?? false;
   }

@@ -316,10 +316,8 @@ describe("a host whose peers the test plays", () => {
     mendDisk(node.disk);
     node.clock.advance(3_000);
     const announced = node.take("announcement");
-    assert.equal(announced[0].diskFull, true);
-    assert.ok(announced.some(({ diskFull, diskLow, regainsLog }) => diskFull && diskLow && !regainsLog));
-    const { diskFull, diskLow } = announced.at(-1);
-    assert.deepEqual([diskFull, diskLow], [false, undefined]);
+    assert.deepEqual(announced[0].disk, { level: "overdrawn", isPassing: false });
+    assert.equal(announced.at(-1).disk, undefined);
   });
 
   it("Saves the log time of an idle group when it closes, and opens no group before it has read that file.", () => {

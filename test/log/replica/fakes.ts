@@ -38,7 +38,6 @@ export function announcementOf(fields: object = {}) {
     limits: {},
     settings: {},
     addresses: [],
-    diskFull: false,
     ...fields,
   } as never;
 }
@@ -71,3 +70,6 @@ export class Calls {
 export function assertCases<T>(decide: (setup: T) => unknown, cases: readonly (readonly [T, unknown])[]): void {
   for (const [setup, expected] of cases) assert.deepEqual(decide(setup), expected, JSON.stringify(setup));
 }
+
+export const FULL = { level: "full", isPassing: false } as const;
+export const NONE = { level: "none", isPassing: false } as const;

@@ -12,7 +12,7 @@ import { PeerDirectory } from "../../../packages/log/src/replica/context/peer-di
 import { begun } from "../../machine/begun.ts";
 import { words } from "../memory-cluster.ts";
 import { Folder } from "../store/folder.ts";
-import { announcementOf, Calls, entryOf, membersOf, nothing, OWN_BALLOT, senderOf } from "./fakes.ts";
+import { announcementOf, Calls, entryOf, membersOf, nothing, OWN_BALLOT, senderOf, FULL, NONE } from "./fakes.ts";
 
 /** The ballot in which node 1 leads. */
 export const OPEN_BALLOT = OWN_BALLOT + 1_024;
@@ -118,7 +118,7 @@ export function startReplica({
     snapshotSender: { offer: calls.of("offer"), readPart: (_group, _slot, _position, done) => done(...world.part) },
     snapshotReceiver: { isReceiving: () => false, abort: (_group, done) => done() },
     pressure: () => ({}),
-    memoryShortage: () => "none",
+    memoryShortage: () => NONE,
     checkpointQueue: new CheckpointQueue(nothing),
     auditBudget: new AuditBudget(),
     readTurns,
@@ -129,7 +129,7 @@ export function startReplica({
     sender: () => senderOf(1),
     isStopping: () => false,
     queuedBytes: () => 0,
-    isDiskFull: () => world.isDiskFull,
+    diskShortage: () => (world.isDiskFull ? FULL : NONE),
     isLogNearlyFull: () => false,
     hasWriteBacklog: () => world.hasWriteBacklog,
     directory: new PeerDirectory(1),

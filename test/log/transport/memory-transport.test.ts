@@ -55,7 +55,6 @@ describe("memory transport", () => {
       limits: { a: 1 },
       settings: {},
       addresses: [],
-      diskFull: false,
     } as const;
     one.announce(SENDER, announcement);
     network.cut(1, 2);

@@ -214,7 +214,7 @@ export const peerMessages: Readonly<Record<PeerMessage["kind"], fc.Arbitrary<Pee
     limits: namedNumbers,
     settings: namedNumbers,
     addresses: fc.array(record({ node, version: natural, endpoint: name }), { maxLength: 3 }),
-    diskFull: fc.boolean(),
+    disk: record({ level: fc.constantFrom("full", "strained", "overdrawn"), isPassing: fc.boolean() }),
   }),
 };
 

@@ -162,6 +162,5 @@ test("what a later program says beside the known is skipped: unknown messages, a
     limits: { commandBytesMax: 7 },
     settings: {},
     addresses: [],
-    diskFull: false,
   });
 });

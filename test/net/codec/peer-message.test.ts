@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encodeAnnouncement } from "../../../packages/net/src/codec/announcement.ts";
 import { BadFrame, decodePeerFrame, encodePeerMessage, encodeSender, joinItems } from "@quorate/net/codec";
 
 const SENDER = encodeSender(1, { node: 3, incarnation: 5, life: 7, unit: 11, unitAtStart: 9 });
@@ -47,7 +48,6 @@ const announcement = (fields) => ({
   limits: {},
   settings: {},
   addresses: [],
-  diskFull: false,
   ...fields,
 });
 
@@ -98,10 +98,7 @@ test("an announcement tells of full memory, and whether its timeline is open", (
   const timelines = [true, false].map((isOpen) => ({ timeline: { number: 2, id: 8, isOpen } }));
   for (const fields of [
     {},
-    { memoryFull: true },
-    { diskLow: true },
-    { regainsSpace: true },
-    { diskStrained: true },
+    { memory: { level: "full", isPassing: false } },
     { logExhausted: true },
     { nodeJs: "24.1.0" },
     { rareHeartbeats: true },
@@ -112,3 +109,19 @@ test("an announcement tells of full memory, and whether its timeline is open", (
   ])
     assert.deepEqual(transmit(announcement(fields)), announcement(fields));
 });
+
+for (const { level, isPassing, fields } of [
+  { level: "low", isPassing: false, fields: "diskLow" },
+  { level: "full", isPassing: false, fields: "diskFull diskLow regainsLog" },
+  { level: "full", isPassing: true, fields: "diskFull diskLow regainsLog regainsSpace" },
+  { level: "strained", isPassing: false, fields: "diskFull diskLow regainsLog diskStrained" },
+  { level: "strained", isPassing: true, fields: "diskFull diskLow regainsLog diskStrained regainsSpace" },
+  { level: "overdrawn", isPassing: false, fields: "diskFull diskLow" },
+  { level: "overdrawn", isPassing: true, fields: "diskFull diskLow regainsSpace" },
+])
+  test(`a ${isPassing ? "passing" : "lasting"} ${level} disk is announced by the fields of 0.8.0: ${fields}`, () => {
+    const given = announcement({ disk: { level, isPassing } });
+    const names = encodeAnnouncement(given).flatMap(([name, value]) => (value === true ? [name] : []));
+    assert.equal(names.join(" "), fields);
+    assert.deepEqual(transmit(given), given);
+  });

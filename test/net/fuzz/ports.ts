@@ -156,7 +156,6 @@ function peerFrames(): readonly Uint8Array[] {
       limits: { a: 1 },
       settings: {},
       addresses: [{ node: 1, version: 2, endpoint: "ws://127.0.0.1:1" }],
-      diskFull: false,
     }),
   ];
   return [...items.map((item) => joinItems([sender, item])), joinItems([sender, ...items])];

@@ -16,7 +16,6 @@ const announcementOf = (addresses = []) => ({
   limits: {},
   settings: {},
   addresses,
-  diskFull: false,
 });
 const helloOf = (node, items = [], changes = {}) =>
   encodePeerHello({ cluster: "c", node, incarnation: 5, credential: "", ...changes }, items);

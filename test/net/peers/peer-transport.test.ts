@@ -24,7 +24,6 @@ const ANNOUNCEMENT: Announcement = {
   limits: {},
   settings: {},
   addresses: [],
-  diskFull: false,
 };
 const running = new Set<Node>();
 after(() => Promise.all([...running].map((node) => node.stop())));

@@ -99,8 +99,7 @@ export class NodeHealth implements NodePart {
     const status = this.#host?.status();
     return findWriteObstacle({
       isDiskStalled: this.#meter.isDiskStalled,
-      isDiskFull: status?.diskFull === true,
-      diskUsedShare: status?.diskUse?.usedShare,
+      isDiskFull: status?.diskShortage?.isPassing === false,
       isMemoryFull: status?.memoryFull === true,
     });
   }

@@ -1,5 +1,6 @@
 import { LogRetention } from "../replica/context/log-retention.ts";
 import type { ReplicaContext } from "../replica/context/replica-context.ts";
+import { NO_SHORTAGE, type Shortage } from "../shortage.ts";
 import type { GroupsContext } from "./groups-context.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { Identity } from "./identity.ts";
@@ -43,7 +44,7 @@ export function createReplicaContext(
     snapshotSender: context.snapshotSender,
     snapshotReceiver: context.snapshotReceiver,
     pressure: context.pressure,
-    memoryShortage: () => options.memoryShortage?.() ?? (options.isMemoryFull?.() === true ? "severe" : "none"),
+    memoryShortage: () => findMemoryShortage(options),
     rulings: folder.rulings,
     applied: folder.applied,
     skippedSteps,
@@ -58,7 +59,7 @@ export function createReplicaContext(
     isStopping: () => options.isStopping?.() === true,
     mayRegainVotes: options.mayRegainVotes,
     queuedBytes: (node) => transport.queuedBytes(node),
-    isDiskFull: () => context.space.isFull,
+    diskShortage: () => context.space.shortage,
     isLogNearlyFull: () => wal.isNearlyFull,
     hasWriteBacklog: () => wal.hasWriteBacklog,
     directory,
@@ -72,6 +73,17 @@ export function createReplicaContext(
     observer: observer ?? null,
     ...groupFields,
   };
+}
+
+/** The shortage of a node whose memory is full, by the answer of `HostOptions.memoryShortage`. */
+const FULL_MEMORY = {
+  none: { level: "full", isPassing: false },
+  severe: { level: "strained", isPassing: false },
+  critical: { level: "overdrawn", isPassing: false },
+} as const;
+
+function findMemoryShortage({ isMemoryFull, memoryShortage }: GroupsContext["options"]): Shortage {
+  return isMemoryFull?.() === true ? FULL_MEMORY[memoryShortage?.() ?? "severe"] : NO_SHORTAGE;
 }
 
 function createRetention(

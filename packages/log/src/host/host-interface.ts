@@ -3,6 +3,7 @@ import type { Done } from "../disk/disk.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { SnapshotProgress } from "../transfer/receive.ts";
 import type { Relay } from "../transport/transport.ts";
+import type { Shortage } from "../shortage.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { NodeSilence } from "./node-watch.ts";
@@ -23,6 +24,13 @@ export interface StoredGroup {
    * deleted.
    */
   readonly hasLeft: boolean;
+}
+
+/** Deleting `bytesToDelete` ends it, and so does adding `bytesToAdd`. */
+export interface DiskShortage extends Shortage {
+  /** Null if the node lacks the space to drop deleted data, and 0 if its checkpoints are about to free enough. */
+  readonly bytesToDelete: number | null;
+  readonly bytesToAdd: number;
 }
 
 export interface DiskUse {
@@ -60,11 +68,8 @@ export interface HostStatus {
   /** Bytes that the log takes on disk, without preallocated space. */
   readonly walBytesWritten: number;
   readonly diskFull: boolean;
-  /**
-   * Present while the disk is full. Either of the two ends that. `bytesToDelete` is null if the node lacks the space to
-   * drop deleted data, and 0 if its checkpoints are about to free enough.
-   */
-  readonly diskShortage?: { readonly bytesToDelete: number | null; readonly bytesToAdd: number };
+  /** Present while the disk is full. */
+  readonly diskShortage?: DiskShortage;
   /** Present if the disk is so full that the node stores no new entries. */
   readonly diskExhausted?: true;
   /** Absent while the capacity of the disk is unknown. */

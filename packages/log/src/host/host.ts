@@ -166,7 +166,7 @@ class RunningHost implements Host {
       walBytes: wal?.bytes ?? 0,
       walBytesWritten: wal?.bytesWritten ?? 0,
       diskFull: this.#isDiskFull(),
-      ...(parts?.space.isFull === true ? { diskShortage: parts.space.shortage } : {}),
+      ...(parts?.space.isFull === true ? { diskShortage: parts.space.status } : {}),
       ...(parts?.space.isStuck === true ? { diskExhausted: true } : {}),
       ...(parts === null || parts.space.capacityBytes === Infinity ? {} : { diskUse: this.#diskUse(parts.space) }),
       waitsForDisk: !this.#isDiskFull() && [...this.#replicas()].some((one) => one.waitsForDisk),
@@ -436,9 +436,10 @@ class RunningHost implements Host {
     const { number, id, isOpen } = this.#parts!.fence.current;
     const { invitation } = this.#parts!.fence;
     const hasChanged = this.#directory.setOwnAnnouncement({
-      ...createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull(), this.#isMemoryFull),
+      ...createAnnouncement(this.#pendingGroups.machines, limits, walLimits),
       calmHeartbeatMs: calmHeartbeatMsOf(protocol),
-      ...this.#parts!.space.flags,
+      ...this.#parts!.space.announced,
+      ...(this.#isMemoryFull ? { memory: { level: "full", isPassing: false } } : {}),
       ...(nodeJs === undefined ? {} : { nodeJs }),
       ...(number === 0 ? {} : { timeline: { number, id, isOpen } }),
       ...(invitation === undefined ? {} : { invitation }),
@@ -654,15 +655,12 @@ function measureIdleTimes(nodeWatch: NodeWatch, groups: Groups): readonly IdleTi
 }
 
 /**
- * Returns what a node announces to its peers: its state machines, limits and settings, and whether
- * its disk or its memory is full.
+ * Returns the state machines, limits and settings that a node announces to its peers.
  */
 function createAnnouncement(
   composites: Iterable<Pick<Composite, "machines" | "limits">>,
   limits: LogLimits,
   walLimits: WalLimits,
-  diskFull: boolean,
-  memoryFull: boolean,
 ): Announcement {
   const compositeList = [...composites];
   const machines = compositeList.flatMap((composite) => composite.machines);
@@ -673,8 +671,6 @@ function createAnnouncement(
     limits: { commandBytesMax: limits.commandBytesMax, entryBytesMax: entryBytesMax(walLimits) },
     settings: Object.fromEntries(compositeList.flatMap((composite) => Object.entries(composite.limits))),
     addresses: [],
-    diskFull,
-    ...(memoryFull ? { memoryFull } : {}),
     rareHeartbeats: true,
     lendsBytes: true,
   };

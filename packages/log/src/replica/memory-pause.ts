@@ -1,10 +1,11 @@
 import type { Engine } from "@quorate/paxos";
+import { reaches } from "../shortage.ts";
 import type { Applier } from "./apply/applier.ts";
 import type { ApplyQueue } from "./apply/apply-queue.ts";
 import type { Checkpoints } from "./checkpoints/checkpoints.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
 import type { EngineView } from "./engine/engine-view.ts";
-import { findNeededFullMember } from "./requests/full-memory.ts";
+import { findNeededFullMember, isFull } from "./requests/full-memory.ts";
 import type { Shortcut } from "./shortcut.ts";
 
 const HANDOVER_RETRY_MS = 1_000;
@@ -41,8 +42,8 @@ export class MemoryPause {
     const { context, view } = this.#parts;
     const shortage = context.memoryShortage();
     // Until the announcement, the peers and `findNeededFullMember` count on this node.
-    if (shortage === "none" || context.directory.ownAnnouncement.memoryFull !== true) return false;
-    if (shortage === "critical" && this.#isBehind) return true;
+    if (!reaches(shortage, "strained") || context.directory.ownAnnouncement.memory === undefined) return false;
+    if (reaches(shortage, "overdrawn") && this.#isBehind) return true;
     // It may have been removed, or be needed by members that it does not know yet.
     for (const { isAlive, claims } of context.heardNodes.all())
       if (isAlive && (claims.get(context.group)?.membersSlot ?? 0) > view.membership.slot) return false;
@@ -56,7 +57,7 @@ export class MemoryPause {
     this.#handOverAtMs = nowMs + HANDOVER_RETRY_MS;
     const successors = view.membership.members.voters.filter(({ node, incarnation }) => {
       const announced = context.directory.announcementOf(node, incarnation);
-      return announced !== null && announced.memoryFull !== true && !announced.diskFull;
+      return announced !== null && !isFull(announced);
     });
     // An attempt may fail although the engine has begun it, so each begins with another voter.
     const first = this.#handOverCount++ % Math.max(1, successors.length);

@@ -103,8 +103,8 @@ export function createReplicaParts(
   const reads = createReads(context, view, applier, () => parts);
   const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);
-  const { heardNodes, isDiskFull } = context;
-  const fullDisk = new FullDiskPolicy({ group, node, engine, directory, heardNodes, isDiskFull });
+  const { heardNodes, diskShortage } = context;
+  const fullDisk = new FullDiskPolicy({ group, node, engine, directory, heardNodes, diskShortage });
   const intake = createIntake(context, engine, () => parts);
   const inbox = new Inbox(context, intake, counters);
   const admission = new Admission(context, view, batcher, fullDisk, applier);

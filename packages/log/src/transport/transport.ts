@@ -1,5 +1,6 @@
 import type { SupportedMachine } from "@quorate/machine";
 import type { Ballot, Message, Sender } from "@quorate/paxos";
+import type { Shortage } from "../shortage.ts";
 import type { FaultMessage } from "./fault-messages.ts";
 
 /**
@@ -135,20 +136,12 @@ export interface Announcement {
   readonly settings: Readonly<Record<string, number>>;
   /** Every address that the node knows, including its own. */
   readonly addresses: readonly NodeAddress[];
-  /** Whether the node's disk has no space for more data. */
-  readonly diskFull: boolean;
-  /** Set if the disk may be full once the batches on their way have arrived. */
-  readonly diskLow?: true;
-  /** Set if the disk is full only until its checkpoints have ended. */
-  readonly regainsSpace?: true;
-  /** Set if the disk is full, but checkpoints will regain what the log writes. */
-  readonly regainsLog?: true;
-  /** Set if the disk is full, and has used most of its margin but not all. */
-  readonly diskStrained?: true;
-  /** Set if the log has no space even for commands that free some. */
+  /** Absent while the node has ample disk space. */
+  readonly disk?: Shortage;
+  /** Set if the log has no space even for commands that free some. A disk that is full may exhaust its log at any level. */
   readonly logExhausted?: true;
-  /** Present while the node has no memory for more state. */
-  readonly memoryFull?: true;
+  /** Absent unless the node has no memory for more state. Peers learn no level beyond `full`. */
+  readonly memory?: Shortage;
   /** Absent before the first failover. */
   readonly timeline?: TimelineName;
   /** Which superseded nodes may rejoin `timeline` (standby rule 66). Absent until the catalog has recorded the failover. */

@@ -1,9 +1,18 @@
 import { expectInt, expectList, expectTuple } from "@quorate/base";
-import type { Announcement } from "@quorate/log";
+import type { Announcement, Shortage, ShortageLevel } from "@quorate/log";
 import { NODE_MAX } from "@quorate/paxos";
 import { readNumber, FRAME_LIMITS, readNatural, readText } from "./check.ts";
 
 type Tuple = readonly unknown[];
+
+/** The fields that are true at each level of a disk. `regainsSpace` is added if the shortage passes. */
+const DISK_FIELDS: Readonly<Record<ShortageLevel, readonly string[]>> = {
+  none: [],
+  low: ["diskLow"],
+  full: ["diskFull", "diskLow", "regainsLog"],
+  strained: ["diskFull", "diskLow", "regainsLog", "diskStrained"],
+  overdrawn: ["diskFull", "diskLow"],
+};
 
 /**
  * Encodes an announcement, in which a node describes itself to its peers. Each field becomes a pair
@@ -14,13 +23,9 @@ export function encodeAnnouncement({
   limits,
   settings,
   addresses,
-  diskFull,
-  diskLow,
-  regainsSpace,
-  regainsLog,
-  diskStrained,
+  disk,
   logExhausted,
-  memoryFull,
+  memory,
   timeline,
   invitation,
   clusterId,
@@ -34,13 +39,9 @@ export function encodeAnnouncement({
     ["limits", Object.entries(limits)],
     ["settings", Object.entries(settings)],
     ["addresses", addresses.map(({ node, version, endpoint }) => [node, version, endpoint])],
-    ["diskFull", diskFull],
-    ...(diskLow === true ? [["diskLow", true]] : []),
-    ...(regainsSpace === true ? [["regainsSpace", true]] : []),
-    ...(regainsLog === true ? [["regainsLog", true]] : []),
-    ...(diskStrained === true ? [["diskStrained", true]] : []),
+    ...encodeDisk(disk),
     ...(logExhausted === true ? [["logExhausted", true]] : []),
-    ...(memoryFull === true ? [["memoryFull", true]] : []),
+    ...(memory === undefined ? [] : [["memoryFull", true]]),
     ...(timeline === undefined ? [] : [["timeline", [timeline.number, timeline.id, timeline.isOpen]]]),
     ...(invitation === undefined
       ? []
@@ -82,13 +83,9 @@ export function decodeAnnouncement(value: unknown): Announcement {
       version: readNatural(version),
       endpoint: readText(endpoint),
     })),
-    diskFull: fields.get("diskFull") === true,
-    ...(fields.get("diskLow") === true ? { diskLow: true } : {}),
-    ...(fields.get("regainsSpace") === true ? { regainsSpace: true } : {}),
-    ...(fields.get("regainsLog") === true ? { regainsLog: true } : {}),
-    ...(fields.get("diskStrained") === true ? { diskStrained: true } : {}),
+    ...readDisk((name) => fields.get(name) === true),
     ...(fields.get("logExhausted") === true ? { logExhausted: true } : {}),
-    ...(fields.get("memoryFull") === true ? { memoryFull: true } : {}),
+    ...(fields.get("memoryFull") === true ? { memory: { level: "full", isPassing: false } } : {}),
     ...(fields.has("timeline") ? { timeline: readTimeline(fields.get("timeline")) } : {}),
     ...(fields.has("invitation") ? { invitation: readInvitation(fields.get("invitation")) } : {}),
     ...(fields.has("clusterId") ? { clusterId: readNatural(fields.get("clusterId")) } : {}),
@@ -97,6 +94,18 @@ export function decodeAnnouncement(value: unknown): Announcement {
     ...(fields.get("lendsBytes") === true ? { lendsBytes: true } : {}),
     ...(fields.has("calmHeartbeatMs") ? { calmHeartbeatMs: readNatural(fields.get("calmHeartbeatMs")) } : {}),
   };
+}
+
+function encodeDisk(disk: Shortage | undefined): readonly Tuple[] {
+  const names = [...DISK_FIELDS[disk?.level ?? "none"], ...(disk?.isPassing === true ? ["regainsSpace"] : [])];
+  return [...(names.includes("diskFull") ? [] : [["diskFull", false]]), ...names.map((name) => [name, true])];
+}
+
+function readDisk(isSet: (name: string) => boolean): Pick<Announcement, "disk"> {
+  if (!isSet("diskFull")) return isSet("diskLow") ? { disk: { level: "low", isPassing: false } } : {};
+  const isPassing = isSet("regainsSpace");
+  if (!isSet("regainsLog")) return { disk: { level: "overdrawn", isPassing } };
+  return { disk: { level: isSet("diskStrained") ? "strained" : "full", isPassing } };
 }
 
 function readInvitation(value: unknown): NonNullable<Announcement["invitation"]> {

@@ -59,8 +59,8 @@ export function forecastMainGroup(voters: readonly number[], statuses: readonly 
 function readNode({ node = 0, diskStalled, diskFull, diskUsedPercent, memory }: NodeStatus): NodeSituation {
   const obstacle = findWriteObstacle({
     isDiskStalled: diskStalled === 1,
-    isDiskFull: diskFull === 1,
-    diskUsedShare: diskUsedPercent === undefined ? undefined : diskUsedPercent / 100,
+    // Below 100 %, the data fits, and the shortage passes.
+    isDiskFull: diskFull === 1 && (diskUsedPercent ?? 100) === 100,
     isMemoryFull: memory === "full",
   });
   return { node, obstacle, site: undefined, isUp: true, lacksArbiter: false, permit: "none" };

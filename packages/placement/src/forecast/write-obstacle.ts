@@ -3,19 +3,17 @@ export type WriteObstacle = "none" | "disk-stalled" | "disk-full" | "memory-full
 
 interface StorageFacts {
   readonly isDiskStalled: boolean;
-  /** Whether the node takes no growth now. */
+  /** Not set for a passing shortage, which checkpoints end within seconds. */
   readonly isDiskFull: boolean;
-  /** Below 1, the data fits, and checkpoints end the shortage within seconds. Absent if it is unknown. */
-  readonly diskUsedShare?: number | undefined;
   readonly isMemoryFull: boolean;
 }
 
 /** The one test for "can store a write". */
 export function findWriteObstacle(facts: StorageFacts): WriteObstacle {
-  const { isDiskStalled, isDiskFull, diskUsedShare = 1, isMemoryFull } = facts;
+  const { isDiskStalled, isDiskFull, isMemoryFull } = facts;
   if (isDiskStalled) return "disk-stalled";
   if (isMemoryFull) return "memory-full";
-  return isDiskFull && diskUsedShare === 1 ? "disk-full" : "none";
+  return isDiskFull ? "disk-full" : "none";
 }
 
 /** Whether the node still votes, and stores deletes. */

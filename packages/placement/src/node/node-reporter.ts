@@ -52,6 +52,8 @@ export class NodeReporter {
       nowMs,
       new Map(states.map(({ group, commandsApplied }) => [group, commandsApplied])),
     );
+    // A passing shortage must move neither replicas nor leaders.
+    const isFull = status.diskShortage?.isPassing === false || status.memoryFull;
     const snapshots = new Map(arriving.map((snapshot) => [snapshot.group, snapshot]));
     return {
       node,
@@ -59,7 +61,7 @@ export class NodeReporter {
       life,
       upMs: Math.round(nowMs - this.#startedMs),
       silences: silences.map((silence) => ({ node: silence.node, silentMs: Math.round(silence.silentMs) })),
-      diskFull: this.#spaceShortage.lasts(nowMs, nowMs - status.noSpaceAgeMs) || status.diskFull || status.memoryFull,
+      diskFull: this.#spaceShortage.lasts(nowMs, nowMs - status.noSpaceAgeMs) || isFull,
       hasLostPromises: !votesInNewGroups,
       machines,
       groups: [

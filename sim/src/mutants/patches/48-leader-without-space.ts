@@ -7,9 +7,9 @@ export const leaderWithoutSpace: readonly Mutant[] = [
     patches: [
       {
         file: "packages/log/src/replica/requests/full-disk.ts",
-        anchor: "    if (!isFull || !isLeader || nowMs - this.#lastAttemptMs < HANDOVER_RETRY_MS) return;\n",
+        anchor: "    if (!avoidsLeading || !isLeader || nowMs - this.#lastAttemptMs < HANDOVER_RETRY_MS) return;\n",
         replacement:
-          "    if (nowMs >= 0 || !isFull || !isLeader || nowMs - this.#lastAttemptMs < HANDOVER_RETRY_MS) return;\n",
+          "    if (nowMs >= 0 || !avoidsLeading || !isLeader || nowMs - this.#lastAttemptMs < HANDOVER_RETRY_MS) return;\n",
       },
     ],
     expects: ["K7"],

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PeerDirectory } from "../../../../packages/log/src/replica/context/peer-directory.ts";
-import { announcementOf, membersOf, senderOf } from "../fakes.ts";
+import { announcementOf, FULL, membersOf, senderOf } from "../fakes.ts";
 
 const LIMITS = { commandBytesMax: 100, entryBytesMax: 200 };
 
@@ -21,10 +21,12 @@ test("the lowest limits and any shortage count, until the peer takes them back",
     directory.receive(senderOf(2), announcementOf(fields));
     return [directory.commandBytesLowest, directory.entryBytesLowest, directory.hasFullDisk, directory.hasFullMemory];
   };
-  assert.deepEqual(
-    summaryAfter({ limits: { commandBytesMax: 10, entryBytesMax: 20 }, diskFull: true, memoryFull: true }),
-    [10, 20, true, true],
-  );
+  assert.deepEqual(summaryAfter({ limits: { commandBytesMax: 10, entryBytesMax: 20 }, disk: FULL, memory: FULL }), [
+    10,
+    20,
+    true,
+    true,
+  ]);
   assert.deepEqual(summaryAfter({}), [100, 200, false, false]);
 });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Admission } from "../../../../packages/log/src/replica/requests/admission.ts";
 import { PeerDirectory } from "../../../../packages/log/src/replica/context/peer-directory.ts";
-import { announcementOf, assertCases, membersOf, senderOf } from "../fakes.ts";
+import { announcementOf, assertCases, FULL, membersOf, senderOf } from "../fakes.ts";
 
 /** Returns why node 1 refuses a command. Node 3 is a non-voter, and node 4 no member. */
 function refusalOf({
@@ -26,7 +26,7 @@ function refusalOf({
       node: 1,
       directory,
       heardNodes,
-      memoryShortage: () => "severe",
+      memoryShortage: () => ({ level: "strained", isPassing: false }),
       clock: { nowMs: () => 0 },
       limits: { waitingCommandsMax: 5, waitingBytesMax: 50 },
     } as never,
@@ -70,7 +70,7 @@ test("a command must fit the limit of every member, but not that of other nodes"
 });
 
 test("a command that needs memory is refused only while the members with memory are no quorum", () => {
-  const [full, three] = [{ memoryFull: true }, membersOf([1, 2, 3])];
+  const [full, three] = [{ memory: FULL }, membersOf([1, 2, 3])];
   const standby = (mode: string) => ({
     ...membersOf([1]),
     nonVoters: three.voters.slice(1).map((member) => ({ ...member, isStandby: true })),
@@ -84,7 +84,7 @@ test("a command that needs memory is refused only while the members with memory 
       [{ announced: { 3: full, 4: full } }, false],
       [{ members: three, announced: { 3: full } }, false],
       [{ members: three, announced: { 2: full, 3: full } }, true],
-      [{ members: three, announced: { 2: { diskFull: true }, 3: full } }, true],
+      [{ members: three, announced: { 2: { disk: FULL }, 3: full } }, true],
       [{ members: three, announced: { 3: full }, alive: [3] }, true],
       [{ members: three, announced: { 2: full, 3: full }, alive: [] }, false],
       [{ members: standby("protection"), announced: { 3: full } }, true],

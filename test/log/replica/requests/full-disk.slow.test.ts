@@ -4,10 +4,10 @@ import { encodeCbor } from "@quorate/base";
 import { FullDiskPolicy } from "../../../../packages/log/src/replica/requests/full-disk.ts";
 import { PeerDirectory } from "../../../../packages/log/src/replica/context/peer-directory.ts";
 import { type ClusterOptions, MemoryCluster } from "../../memory-cluster.ts";
-import { announcementOf, assertCases, Calls, membersOf, senderOf } from "../fakes.ts";
+import { announcementOf, assertCases, Calls, FULL, membersOf, NONE, senderOf } from "../fakes.ts";
 
 const KIB = 1024;
-const REGAINING = { diskFull: true, regainsLog: true, regainsSpace: true };
+const REGAINING = { level: "full", isPassing: true };
 
 /** Returns a cluster with small segments, so that a full disk takes effect after a few writes. */
 function smallLog(options: Partial<ClusterOptions> = {}): MemoryCluster {
@@ -118,7 +118,7 @@ test("a leader with a full disk tries all voters in turn, because the first ones
     engine: { avoidLeading: () => undefined, transferTo },
     directory: new PeerDirectory(1),
     heardNodes,
-    isDiskFull: () => true,
+    diskShortage: () => FULL,
   });
   for (let second = 1; second <= 6; second++) fullDisk.turn(second * 1_000, true, membersOf([1, 2, 3, 4, 5]));
   assert.deepEqual(successors, [1, 2, 4, 5, 1, 2]);
@@ -129,29 +129,26 @@ test("a write that comes before the leader could hand over is sent to another no
   const members = membersOf([1, 2, 3]);
   const engine = { avoidLeading: () => undefined, transferTo: () => ({ why: "it does not answer" }) };
   const directory = new PeerDirectory(1);
-  directory.setOwnAnnouncement(announcementOf({ diskFull: true }));
   const fullDisk = new FullDiskPolicy({
     group: 1,
     node: 1,
     engine,
     directory,
     heardNodes,
-    isDiskFull: () => true,
+    diskShortage: () => FULL,
   });
   assert.equal(fullDisk.findRefusal(members, request)?.code, "NO_LEADER");
   for (let second = 1; second <= 3; second++) fullDisk.turn(second * 1_000, true, members);
   assert.equal(fullDisk.findRefusal(members, request)?.code, "DISK_FULL", "nobody takes over");
-  directory.setOwnAnnouncement(announcementOf(REGAINING));
-  assert.equal(fullDisk.findRefusal(members, request)?.code, "OVERLOADED", "its own checkpoints will help");
 });
 
 /** The policy of node 1, one of three voters. */
 function startPolicy(fullNodes: number[], regainingNodes: number[] = []) {
   const calls = new Calls();
-  const world = { isFull: [...fullNodes, ...regainingNodes].includes(1), isRefused: false };
+  const world = { isFull: fullNodes.includes(1), isRefused: false };
   const directory = new PeerDirectory(1);
   const announce = (node: number) =>
-    announcementOf(regainingNodes.includes(node) ? REGAINING : { diskFull: fullNodes.includes(node) });
+    announcementOf({ disk: regainingNodes.includes(node) ? REGAINING : fullNodes.includes(node) ? FULL : undefined });
   directory.setOwnAnnouncement(announce(1));
   for (const node of [2, 3]) directory.receive(senderOf(node), announce(node));
   const engine = {
@@ -164,7 +161,7 @@ function startPolicy(fullNodes: number[], regainingNodes: number[] = []) {
     engine,
     directory,
     heardNodes,
-    isDiskFull: () => world.isFull,
+    diskShortage: () => (regainingNodes.includes(1) ? REGAINING : world.isFull ? FULL : NONE),
   });
   const members = membersOf([1, 2, 3]);
   const turn = (nowMs: number, isLeader = true) => (
@@ -192,6 +189,13 @@ test("a node avoids leading while its disk is full, and as leader tries to hand 
   assert.deepEqual(turn(2_020), ["may lead", Infinity]);
   world.isFull = true;
   assert.deepEqual(turn(2_030), ["avoids,to 2", 3_030]);
+});
+
+test("a leader whose shortage passes stays, unless it alone has delayed writes for half a minute", () => {
+  const [alone, withPeer] = [startPolicy([], [1]), startPolicy([], [1, 2])];
+  assert.deepEqual([alone.turn(0), alone.turn(29_999)].flat(), ["", 30_000, "", 30_000]);
+  assert.equal(alone.turn(30_000)[0], "avoids,to 2");
+  assert.deepEqual([withPeer.turn(0), withPeer.turn(60_000)].flat(), ["", Infinity, "", Infinity]);
 });
 
 test("failed attempts to hand over are forgotten once the disk has had space", () => {
@@ -226,7 +230,7 @@ test("writes go on as long as a quorum has space, and go to a voter that has", (
 
 for (const { full, regaining, code } of [
   { full: [], regaining: [2], code: undefined },
-  { full: [], regaining: [1], code: "NO_LEADER" },
+  { full: [], regaining: [1], code: "OVERLOADED" },
   { full: [], regaining: [1, 2, 3], code: "OVERLOADED" },
   { full: [3], regaining: [2], code: "OVERLOADED" },
   { full: [1], regaining: [2], code: "OVERLOADED" },

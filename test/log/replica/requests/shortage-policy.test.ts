@@ -10,14 +10,14 @@ const COMMANDS = {
   insert: { freesSpace: () => false, needsMemory: () => true, coordinates: () => false },
 };
 
-for (const { resource, shortage, admitted } of [
-  { resource: "disk", shortage: "within-margin", admitted: ["delete", "lock", "claim"] },
-  { resource: "disk", shortage: "end-of-margin", admitted: ["delete", "lock"] },
-  { resource: "disk", shortage: "beyond-margin", admitted: ["delete"] },
-  { resource: "memory", shortage: "within-margin", admitted: ["delete", "overwrite", "lock", "claim"] },
-  { resource: "memory", shortage: "beyond-margin", admitted: ["delete", "overwrite", "lock"] },
+for (const { resource, level, admitted } of [
+  { resource: "disk", level: "full", admitted: ["delete", "lock", "claim"] },
+  { resource: "disk", level: "strained", admitted: ["delete", "lock"] },
+  { resource: "disk", level: "overdrawn", admitted: ["delete"] },
+  { resource: "memory", level: "full", admitted: ["delete", "overwrite", "lock", "claim"] },
+  { resource: "memory", level: "overdrawn", admitted: ["delete", "overwrite", "lock"] },
 ] as const)
-  test(`full ${resource}, ${shortage}, admits ${admitted.join(", ")}`, () => {
-    const names = Object.keys(COMMANDS).filter((name) => admits(resource, shortage, COMMANDS[name]));
+  test(`full ${resource}, ${level}, admits ${admitted.join(", ")}`, () => {
+    const names = Object.keys(COMMANDS).filter((name) => admits(resource, level, COMMANDS[name]));
     assert.deepEqual(names, admitted);
   });

@@ -2,29 +2,21 @@ import type { Capacity, MeteredDisk } from "../../disk/metered-disk.ts";
 import type { LogLimits } from "../../limits.ts";
 import type { GroupReplica } from "../../replica/group-replica.ts";
 import { LOW_SPACE_BATCH_SHARE } from "../../replica/requests/batcher.ts";
+import { isSameShortage, reaches, type Shortage } from "../../shortage.ts";
 import type { SnapshotSpace } from "../../store/reserves.ts";
 import type { Snapshots } from "../../store/snapshots.ts";
 import type { Announcement } from "../../transport/transport.ts";
 import type { GroupLog, Wal } from "../../wal/group-log.ts";
 import { entryBytesMax, type WalLimits } from "../../wal/limits.ts";
+import type { DiskShortage } from "../host-interface.ts";
 import { limitHistories, limitHistoriesForPeers, type ShortenHistory } from "./history-limit.ts";
 import { sum } from "./plan.ts";
-import {
-  balance,
-  type GroupSpace,
-  hasReached,
-  isPassing,
-  snapshotBytesMaxOf,
-  type SpaceAccount,
-  type SpaceFacts,
-} from "./space-account.ts";
+import { balance, type GroupSpace, snapshotBytesMaxOf, type SpaceAccount, type SpaceFacts } from "./space-account.ts";
 
 /** Other programs use the disk too, so it is measured this often even if the log does not grow. */
 const MEASURE_MS = 1_000;
 /** No node uses up its slack faster than this. So the account of a large disk is rarely drawn up. */
 const SPENT_BYTES_PER_MS_MAX = 4 << 20;
-
-const FLAGS = ["diskLow", "regainsSpace", "regainsLog", "diskStrained", "logExhausted"] as const;
 
 /** What `DiskSpace` needs from the host. */
 interface DiskSpaceContext {
@@ -76,24 +68,22 @@ export class DiskSpace implements SnapshotSpace {
 
   /** Whether this node takes no growth, for now or until data is deleted. */
   get isFull(): boolean {
-    return hasReached(this.#account.state, "regaining");
+    return reaches(this.shortage, "full");
   }
 
-  /** What the node announces besides `isFull`. */
-  get flags(): Pick<Announcement, (typeof FLAGS)[number]> {
-    const { state } = this.#account;
+  get shortage(): Shortage {
+    return this.#account.shortage;
+  }
+
+  get announced(): Pick<Announcement, "disk" | "logExhausted"> {
     return {
-      ...(hasReached(state, "low") ? { diskLow: true } : {}),
-      ...(isPassing(state) ? { regainsSpace: true } : {}),
-      ...(this.isFull && !hasReached(state, "backlogged") ? { regainsLog: true } : {}),
-      ...(state === "congested" || state === "strained" ? { diskStrained: true } : {}),
+      ...(reaches(this.shortage, "low") ? { disk: this.shortage } : {}),
       ...(this.#context.wal.isExhausted ? { logExhausted: true } : {}),
     };
   }
 
-  isAnnouncedIn(announcement: Announcement): boolean {
-    const { flags } = this;
-    return announcement.diskFull === this.isFull && FLAGS.every((flag) => announcement[flag] === flags[flag]);
+  isAnnouncedIn({ disk, logExhausted }: Announcement): boolean {
+    return isSameShortage(disk, this.shortage) && (logExhausted === true) === this.#context.wal.isExhausted;
   }
 
   /** Infinity if it is unknown. */
@@ -101,15 +91,16 @@ export class DiskSpace implements SnapshotSpace {
     return this.#capacityBytes;
   }
 
-  get shortage(): Pick<SpaceAccount, "bytesToDelete" | "bytesToAdd"> {
-    const { bytesToDelete, bytesToAdd } = this.#account;
-    return { bytesToDelete, bytesToAdd };
+  /** What `HostStatus` says while the disk is full. */
+  get status(): DiskShortage {
+    const { shortage, bytesToDelete, bytesToAdd } = this.#account;
+    return { ...shortage, bytesToDelete, bytesToAdd };
   }
 
   /** Whether the log takes no entries, and this node's own checkpoints may never change that. */
   get isStuck(): boolean {
     const { wal } = this.#context;
-    return (wal.isExhausted || wal.holdsEntriesBack) && this.flags.regainsLog !== true;
+    return (wal.isExhausted || wal.holdsEntriesBack) && (!this.isFull || reaches(this.shortage, "overdrawn"));
   }
 
   /** Whether the oldest segment of the log must go, whoever still wants its entries. */
@@ -124,7 +115,7 @@ export class DiskSpace implements SnapshotSpace {
   }
 
   get checkpointsFit(): boolean {
-    return this.#account.state !== "outgrown";
+    return this.#account.checkpointsFit;
   }
 
   snapshotBytesMax(otherBytes: readonly number[]): number {
@@ -142,7 +133,7 @@ export class DiskSpace implements SnapshotSpace {
       ...others,
       { hasRows: true, savedBytes: 0, nextBytes: bytes, dataBytes: bytes, historyBytes: 0 },
     ]);
-    return !hasReached(balance(facts).state, "backlogged");
+    return !reaches(balance(facts).shortage, "overdrawn");
   }
 
   #isVoter(replica: GroupReplica | undefined): replica is GroupReplica {
@@ -155,7 +146,7 @@ export class DiskSpace implements SnapshotSpace {
     const hasChanged =
       wal.bytes !== this.#logBytes ||
       8 * Math.abs(wal.bytesWritten - this.#writtenBytes) > options.walLimits.segmentBytes ||
-      (wal.hasFailedWrite && !hasReached(this.#account.state, "backlogged"));
+      (wal.hasFailedWrite && !reaches(this.shortage, "overdrawn"));
     if (!this.#isMeasuring) this.dueMs = this.#measuredMs + (hasChanged ? options.limits.tickMs : MEASURE_MS);
   }
 
@@ -191,13 +182,14 @@ export class DiskSpace implements SnapshotSpace {
     };
     let account = balance(facts);
     // A pinned log matters only in a shortage, and the test for it may visit all votes of a segment.
-    const isShort = isMeasured && hasReached(account.state, "regaining");
+    const isShort = isMeasured && reaches(account.shortage, "full");
     if (isShort && wal.isPinned((group) => this.#findCoverableSlot(group)))
       account = balance({ ...facts, isLogPinned: true });
     this.#account = account;
-    this.#outdatedMs = nowMs + (account.state === "ample" ? account.slackBytes / SPENT_BYTES_PER_MS_MAX : 0);
+    this.#outdatedMs = nowMs + (account.shortage.level === "none" ? account.slackBytes / SPENT_BYTES_PER_MS_MAX : 0);
     wal.allowGrowth(account.spareSegments > 0);
-    if (account.state !== before.state || account.bytesToRegain > 0 !== before.bytesToRegain > 0) noteSpace();
+    const hasNeedChanged = account.bytesToRegain > 0 !== before.bytesToRegain > 0;
+    if (hasNeedChanged || !isSameShortage(account.shortage, before.shortage)) noteSpace();
   }
 
   /** The last slot of `group` that a checkpoint of this node can cover, without a snapshot from a peer. */

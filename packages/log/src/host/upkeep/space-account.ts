@@ -8,13 +8,14 @@
  * 3. a margin for the commands that are on their way when the disk becomes full, and for sessions;
  * 4. more data, more log and histories. This rest is the _slack_.
  *
- * `balance` names the node's state (`SpaceState`), and says what the slack pays for. It keeps nothing between two calls,
+ * `balance` names the node's shortage, and says what the slack pays for. It keeps nothing between two calls,
  * so a node that restarts finds the same state in the same files.
  *
  * Invariant: while there is slack, every group can take a checkpoint, and then another one. A node accepts growth only
  * then, so this holds as long as the capacity does not fall.
  */
 import { must } from "@quorate/paxos";
+import { isLasting, NO_SHORTAGE, type Shortage } from "../../shortage.ts";
 import { reservedBytesFor } from "../../store/reserves.ts";
 import { SEGMENTS_MIN } from "../../wal/segment.ts";
 import { sum } from "./plan.ts";
@@ -32,43 +33,6 @@ const REGAINED_MARGIN_SHARE_MIN = 1 / 16;
 const STRAINED_MARGIN_SHARE = 3 / 4;
 /** The histories that even a full disk keeps. */
 const HISTORY_MARGIN_SHARE = 1 / 8;
-
-/**
- * In the order of what a leader admits, from everything to deletes only.
- *
- * - `ample`: nothing is restricted.
- * - `low`: a full pipeline could use up the slack, so leaders propose one small batch at a time.
- * - `regaining`: the slack or the log is used up, but the data fits. Growth waits for checkpoints.
- * - `full`: the same, but checkpoints cannot end it. Growth is refused.
- * - `congested`: most of the margin is used, but the data fits. Records of coordination wait too, so that sessions keep
- *   the rest.
- * - `strained`: the same, but checkpoints cannot end it. Those records are refused.
- * - `backlogged`: the margin is used up too, but the data fits. All but deletes wait for checkpoints.
- * - `overdrawn`: the same, but checkpoints cannot end it, or a write has failed. All but deletes are refused.
- * - `outgrown`: beyond that, a checkpoint would not fit even in the reserves of all groups.
- */
-const STATES = [
-  "ample",
-  "low",
-  "regaining",
-  "full",
-  "congested",
-  "strained",
-  "backlogged",
-  "overdrawn",
-  "outgrown",
-] as const;
-export type SpaceState = (typeof STATES)[number];
-
-/** Whether `state` is `least`, or a later one. */
-export function hasReached(state: SpaceState, least: SpaceState): boolean {
-  return STATES.indexOf(state) >= STATES.indexOf(least);
-}
-
-/** Whether `state` is a shortage that the node's checkpoints will end, unless they show that the data has grown. */
-export function isPassing(state: SpaceState): boolean {
-  return state === "regaining" || state === "congested" || state === "backlogged";
-}
 
 export interface GroupSpace {
   readonly hasRows: boolean;
@@ -108,7 +72,9 @@ export interface SpaceFacts {
 }
 
 export interface SpaceAccount {
-  readonly state: SpaceState;
+  readonly shortage: Shortage;
+  /** False if, by the estimates, a checkpoint would not fit even in the reserves of all groups. */
+  readonly checkpointsFit: boolean;
   readonly slackBytes: number;
   /** How many more segments the log may take. */
   readonly spareSegments: number;
@@ -152,32 +118,33 @@ export function balance(facts: SpaceFacts): SpaceAccount {
   const bestSlackBytes = usableBytes - data.withReserves - marginBytes;
   const checkpointsFit = next.total + Math.max(next.largest, extraLogBytes + saved.largest) <= usableBytes;
   must(slackBytes < 0 || checkpointsFit, "while there is slack, every group can take a checkpoint");
-  const state = findState(facts, { isBlocked, checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes });
+  const figures = { isBlocked, checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes };
+  const shortage = findShortage(facts, figures);
+  const { level, isPassing } = shortage;
 
   const regainableBytes = Math.min(extraLogBytes, facts.oldLogBytes) + next.withReserves - saved.withReserves;
   // Refused workers write nothing more, so a strained node cannot wait for its log to grow.
-  const worthwhileShare = state === "strained" ? REGAINED_MARGIN_SHARE_MIN : 1 / 4;
+  const worthwhileShare = level === "strained" && !isPassing ? REGAINED_MARGIN_SHARE_MIN : 1 / 4;
   const worthwhileBytes = regainableBytes > Math.max(slackBytes, worthwhileShare * marginBytes) ? regainableBytes : 0;
   const canShrink = checkpointsFit && !isBlocked;
   // Some deleted values stay in histories and files. They must fit in the half of the margin that is deleted in addition.
-  const historyBytesMin = canShrink || isPassing(state) ? HISTORY_MARGIN_SHARE * marginBytes : segmentBytes / 2;
+  const historyBytesMin = canShrink || isPassing ? HISTORY_MARGIN_SHARE * marginBytes : segmentBytes / 2;
   const excessBytes = lastingBytes >= 0 ? 0 : Math.min(next.total, marginBytes / 2 - lastingBytes);
   const missingBytes = Math.max(-slackBytes, isBlocked ? next.largest : 0);
   return {
-    state,
+    shortage,
+    // The estimates take overwrites for growth, so they are too high while a shortage passes.
+    checkpointsFit: checkpointsFit || isPassing,
     slackBytes,
     // The entries in a segment also add to the next snapshots.
     spareSegments: Math.max(0, Math.floor(slackBytes / segmentBytes) - (OPEN_SEGMENTS - 1)),
     spareSnapshots: isBlocked || slackBytes < 0 ? 0 : Math.floor(slackBytes / Math.max(1, next.largest)),
-    bytesToRegain: Math.max(worthwhileBytes, isPassing(state) ? -slackBytes : 0),
+    bytesToRegain: Math.max(worthwhileBytes, isPassing ? -slackBytes : 0),
     historyBytesMax: Math.max(historyBytesMin, isBlocked ? 0 : lastingBytes / COPIES),
     deadBytesMax,
     bytesToDelete: canShrink ? Math.ceil(excessBytes) : null,
     bytesToAdd: Math.ceil(missingBytes + wholeMarginBytes - marginBytes + OPEN_SEGMENTS * segmentBytes),
-    usedShare:
-      hasReached(state, "full") && !isPassing(state)
-        ? 1
-        : Math.min(0.99, next.withReserves / Math.max(1, usableBytes - marginBytes)),
+    usedShare: isLasting(shortage) ? 1 : Math.min(0.99, next.withReserves / Math.max(1, usableBytes - marginBytes)),
     growthBytesMax: isBlocked ? 0 : Math.max(0, Math.floor(lastingBytes / COPIES)),
   };
 }
@@ -193,16 +160,16 @@ interface Figures {
 }
 
 /** The table of rule 65. */
-function findState(facts: SpaceFacts, figures: Figures): SpaceState {
+function findShortage(facts: SpaceFacts, figures: Figures): Shortage {
   const { isBlocked, checkpointsFit, marginBytes, lastingBytes, slackBytes, bestSlackBytes } = figures;
   const dataFits = slackBytes >= 0 || bestSlackBytes >= REGAINED_MARGIN_SHARE_MIN * marginBytes;
   const hasUnexplainedFailure = (facts.hasFailedWrite || facts.hasFailedCheckpoint) && !facts.hasOlderFiles;
-  const canPass = dataFits && !hasUnexplainedFailure && !facts.isLogPinned;
-  if (!checkpointsFit) return canPass ? "backlogged" : "outgrown";
-  if (isBlocked || lastingBytes < -marginBytes) return canPass ? "backlogged" : "overdrawn";
-  if (lastingBytes < -STRAINED_MARGIN_SHARE * marginBytes) return canPass ? "congested" : "strained";
-  if (slackBytes < 0 || facts.isLogExhausted) return canPass ? "regaining" : "full";
-  return slackBytes < COPIES * (OPEN_SEGMENTS * facts.segmentBytes + facts.unwrittenBytesMax) ? "low" : "ample";
+  const isPassing = dataFits && !hasUnexplainedFailure && !facts.isLogPinned;
+  if (!checkpointsFit || isBlocked || lastingBytes < -marginBytes) return { level: "overdrawn", isPassing };
+  if (lastingBytes < -STRAINED_MARGIN_SHARE * marginBytes) return { level: "strained", isPassing };
+  if (slackBytes < 0 || facts.isLogExhausted) return { level: "full", isPassing };
+  const pipelineBytes = COPIES * (OPEN_SEGMENTS * facts.segmentBytes + facts.unwrittenBytesMax);
+  return slackBytes < pipelineBytes ? { level: "low", isPassing: false } : NO_SHORTAGE;
 }
 
 /**

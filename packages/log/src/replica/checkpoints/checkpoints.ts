@@ -20,6 +20,7 @@
 import type { QuorateError } from "@quorate/base";
 import { type DurableState, type Engine, type MembershipEpoch, must } from "@quorate/paxos";
 import { checkpointAborted, mendAborted } from "../../errors.ts";
+import { reaches } from "../../shortage.ts";
 import type { Capture, Restored } from "../../store/group-store.ts";
 import type { SnapshotHead } from "../../wal/group-log.ts";
 import type { Applier } from "../apply/applier.ts";
@@ -249,7 +250,8 @@ export class Checkpoints {
     const { reason, frozen, snapshot } = this.#pending;
     if (!this.#wasRoutine || inbox.isClosed || context.checkpointQueue.hasWaiting) return false;
     if (reason !== null || frozen !== null || snapshot !== null || snapshotRequests.hasWaiting) return false;
-    if (context.isDiskFull() || context.pressure().isSavingBehind || context.memoryShortage() !== "none") return false;
+    if (reaches(context.diskShortage(), "full") || reaches(context.memoryShortage(), "strained")) return false;
+    if (context.pressure().isSavingBehind) return false;
     const isReplayShort = applier.msSinceCheckpoint < GIVE_WAY_SHARE * context.limits.replayMsMax;
     return isReplayShort && this.#findReachedLimit(GIVE_WAY_SHARE) === null;
   };

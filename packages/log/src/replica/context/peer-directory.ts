@@ -1,5 +1,6 @@
 import type { SupportedMachine } from "@quorate/machine";
 import type { Member, Sender } from "@quorate/paxos";
+import { reaches } from "../../shortage.ts";
 import type { Announcement } from "../../transport/transport.ts";
 
 /** A peer's process, and what it has announced about itself. */
@@ -14,7 +15,6 @@ const EMPTY_ANNOUNCEMENT: Announcement = {
   limits: {},
   settings: {},
   addresses: [],
-  diskFull: false,
 };
 
 /**
@@ -68,7 +68,7 @@ export class PeerDirectory {
 
   /** Whether this node's log takes no entries, and its own checkpoints may never change that. */
   get isOwnDiskStuck(): boolean {
-    return this.#ownAnnouncement.logExhausted === true && this.#ownAnnouncement.regainsLog !== true;
+    return this.#ownAnnouncement.logExhausted === true && reaches(this.#ownAnnouncement.disk, "overdrawn");
   }
 
   receive(from: Sender, announcement: Announcement): void {
@@ -126,9 +126,9 @@ export class PeerDirectory {
     this.#differences = null;
     this.commandBytesLowest = lowest("commandBytesMax");
     this.entryBytesLowest = lowest("entryBytesMax");
-    this.hasFullDisk = all.some(({ diskFull }) => diskFull);
-    this.hasLowDisk = all.some(({ diskLow }) => diskLow === true);
-    this.hasFullMemory = all.some(({ memoryFull }) => memoryFull === true);
+    this.hasFullDisk = all.some(({ disk }) => reaches(disk, "full"));
+    this.hasLowDisk = all.some(({ disk }) => reaches(disk, "low"));
+    this.hasFullMemory = all.some(({ memory }) => reaches(memory, "full"));
   }
 
   #describeDifferencesTo(peer: number, peerAnnouncement: Announcement): readonly string[] {

@@ -1,6 +1,7 @@
 import type { Clock, QuorateError } from "@quorate/base";
 import type { Members, OrderState, Sender } from "@quorate/paxos";
 import type { LogLimits } from "../../limits.ts";
+import type { Shortage } from "../../shortage.ts";
 import type { GroupStore, StoredState } from "../../store/group-store.ts";
 import type { SnapshotReceiver } from "../../transfer/receive.ts";
 import type { SnapshotSender } from "../../transfer/send.ts";
@@ -33,9 +34,6 @@ export interface Pressure {
   readonly isTooFarAhead: boolean;
 }
 
-/** See `HostOptions.memoryShortage`. */
-export type MemoryShortage = "none" | "severe" | "critical";
-
 /** What the host provides to a replica. */
 export interface ReplicaContext {
   readonly group: number;
@@ -52,7 +50,7 @@ export interface ReplicaContext {
   readonly snapshotSender: Pick<SnapshotSender, "offer" | "readPart">;
   readonly snapshotReceiver: Pick<SnapshotReceiver, "isReceiving" | "abort">;
   pressure(): Pressure;
-  memoryShortage(): MemoryShortage;
+  memoryShortage(): Shortage;
   readonly checkpointQueue: CheckpointQueue;
   readonly auditBudget: AuditBudget;
   readonly readTurns: ReadTurns;
@@ -79,7 +77,7 @@ export interface ReplicaContext {
   isStopping(): boolean;
   /** The bytes that wait to be sent to `node`. */
   queuedBytes(node: number): number;
-  isDiskFull(): boolean;
+  diskShortage(): Shortage;
   /**
    * Whether the disk is full, and the log has so little space left that it must store no new
    * batches. The remaining space is kept for the election of a new leader.

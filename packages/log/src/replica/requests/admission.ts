@@ -1,7 +1,7 @@
 import type { QuorateError, RequestId } from "@quorate/base";
 import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX, SESSION_MACHINE } from "@quorate/machine";
-import type { Members } from "@quorate/paxos";
 import { malformed, noLeader, overloaded, tooLarge } from "../../errors.ts";
+import type { ShortageLevel } from "../../shortage.ts";
 import type { Applier } from "../apply/applier.ts";
 import { type Batcher, LOW_SPACE_BATCH_SHARE } from "./batcher.ts";
 import type { EngineView } from "../engine/engine-view.ts";
@@ -9,7 +9,7 @@ import type { FullDiskPolicy } from "./full-disk.ts";
 import { findMemoryRefusal, findReadRefusal } from "./full-memory.ts";
 import { findImportRefusal } from "./large-imports.ts";
 import type { PendingRequests } from "./pending-requests.ts";
-import { admits, type CommandTraits, type Shortage } from "./shortage-policy.ts";
+import { admits, type CommandTraits } from "./shortage-policy.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 
 /** A new leader must set the date before a room with dates can be deleted. Each query would set it too. */
@@ -23,7 +23,7 @@ export class Admission {
   readonly #fullDisk: FullDiskPolicy;
   readonly #applier: Applier;
   /** As of the last turn. */
-  #diskShortage: Shortage | null = null;
+  #diskLevel: ShortageLevel = "none";
   #dateAdmittedMs = -Infinity;
 
   constructor(context: ReplicaContext, view: EngineView, batcher: Batcher, fullDisk: FullDiskPolicy, applier: Applier) {
@@ -77,12 +77,11 @@ export class Admission {
    * again, because they could exceed the margin. Call in each turn.
    */
   followSpace(requests: PendingRequests): void {
-    const { members } = this.#view.membership;
-    this.#batcher.mustSaveSpace = this.#fullDisk.isSpaceLow(members);
-    this.#batcher.isOverdrawn = this.#fullDisk.isOverdrawn(members);
-    const before = this.#diskShortage;
-    this.#diskShortage = this.#fullDisk.lacksQuorum(members) ? this.#findDiskShortage(members) : null;
-    if (this.#diskShortage === null || this.#diskShortage === before || before === "beyond-margin") return;
+    const before = this.#diskLevel;
+    const level = (this.#diskLevel = this.#fullDisk.findLevel(this.#view.membership.members));
+    this.#batcher.mustSaveSpace = level !== "none";
+    this.#batcher.isOverdrawn = level === "overdrawn";
+    if (level === "none" || level === "low" || level === before || before === "overdrawn") return;
     for (const pending of this.#batcher.removeWaiting()) {
       const { request, machine, command, isProposed, isSettled } = pending;
       const refusal = isProposed || isSettled ? null : this.#findSpaceRefusal(request, machine, command);
@@ -96,17 +95,12 @@ export class Admission {
     const { members } = this.#view.membership;
     const refusal = this.#fullDisk.findRefusal(members, request);
     if (refusal === null || refusal.code === "NO_LEADER") return refusal;
-    const shortage = this.#findDiskShortage(members);
+    const level = this.#fullDisk.findLevel(members);
     const hasLogSpace = this.#fullDisk.hasLogSpace(members);
-    if (shortage === "beyond-margin" && !hasLogSpace) return refusal;
-    if (!admits("disk", shortage, this.#traitsOf(request, machine, command))) return refusal;
+    if (level === "overdrawn" && !hasLogSpace) return refusal;
+    if (!admits("disk", level, this.#traitsOf(request, machine, command))) return refusal;
     // The client repeats the command until the checkpoints have freed a segment.
     return hasLogSpace ? null : noLeader(this.#context.group, 0, "not-applied", request);
-  }
-
-  #findDiskShortage(members: Members): Shortage {
-    if (this.#fullDisk.isOverdrawn(members)) return "beyond-margin";
-    return this.#fullDisk.isStrained(members) ? "end-of-margin" : "within-margin";
   }
 
   #traitsOf(request: RequestId, machine: string, command: Uint8Array): CommandTraits {

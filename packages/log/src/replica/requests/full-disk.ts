@@ -1,9 +1,9 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import { type Engine, type Member, type Members, quorumOf } from "@quorate/paxos";
+import type { Engine, Member, Members } from "@quorate/paxos";
 import { noLeader, writesPaused, writesWait } from "../../errors.ts";
-import type { Announcement } from "../../transport/transport.ts";
-import type { HeardNodes } from "../context/heard-nodes.ts";
+import { isLasting, reaches, type Shortage, type ShortageLevel } from "../../shortage.ts";
 import type { PeerDirectory } from "../context/peer-directory.ts";
+import { findNeededMember, isLiving, type LivenessContext, voterQuorumOf } from "./shortage-quorum.ts";
 
 /** Delay between two attempts to hand over leadership. */
 const HANDOVER_RETRY_MS = 1_000;
@@ -12,38 +12,32 @@ const HANDOVER_RETRY_MS = 1_000;
  * must wait for disk space, instead of being sent to another leader.
  */
 const HANDOVER_ATTEMPTS_MAX = 3;
+/** A leader whose passing shortage has delayed writes for this long, although its peers had space, no longer trusts it to pass. */
+const PASSING_MS_MAX = 30_000;
+
+const WORST_FIRST = ["overdrawn", "strained", "full", "low"] as const;
 
 /** What `FullDiskPolicy` needs from its replica. */
-export interface FullDiskContext {
+export interface FullDiskContext extends LivenessContext {
   readonly group: number;
-  readonly node: number;
   readonly engine: Pick<Engine, "avoidLeading" | "transferTo">;
   readonly directory: PeerDirectory;
-  readonly heardNodes: Pick<HeardNodes, "all">;
-  isDiskFull(): boolean;
+  diskShortage(): Shortage;
 }
 
-/** How an announcement shows that a node is in this `SpaceState` or a later one. `full` leaves out those that pass. */
-const SHOWS = {
-  low: ({ diskLow }) => diskLow === true,
-  regaining: ({ diskFull }) => diskFull,
-  full: ({ diskFull, regainsSpace }) => diskFull && regainsSpace !== true,
-  strained: ({ diskFull, regainsLog, diskStrained }) => diskFull && (diskStrained === true || regainsLog !== true),
-  backlogged: ({ diskFull, regainsLog }) => diskFull && regainsLog !== true,
-  exhausted: ({ logExhausted }) => logExhausted === true,
-} satisfies Record<string, (announcement: Announcement) => boolean>;
-
-type Shortage = keyof typeof SHOWS;
-
 /**
- * Keeps a group writable while some of its nodes have no disk space. A leader with a full disk
- * hands over to a voter that has space. A node with a full disk tries to become leader only if no
- * other node does. Nodes announce to each other whether their disk is full.
+ * Keeps a group writable while some of its nodes have no disk space. Nodes announce their shortages to each other.
+ *
+ * - A node whose shortage lasts hands over to a voter that has space, and campaigns only if no other node does.
+ * - A leader whose shortage passes stays, and delays writes. Its peers write the same entries, so they are usually about
+ *   to be short too, and the lead would go round.
  */
 export class FullDiskPolicy {
   readonly #context: FullDiskContext;
-  #wasFull = false;
+  #avoidsLeading = false;
   #wasLeader = false;
+  /** Since when only the shortage of this leader has delayed writes; Infinity if it does not. */
+  #delaysSinceMs = Infinity;
   #lastAttemptMs = -Infinity;
   /** The voter that leadership is being handed over to; 0 if no voter can take it. */
   #successor = 0;
@@ -53,22 +47,22 @@ export class FullDiskPolicy {
     this.#context = context;
   }
 
-  /**
-   * Hands over leadership if this node leads and its disk is full. Call in each turn, before the
-   * engine's output is taken.
-   */
+  /** Hands over leadership if this node's shortage lasts. Call in each turn, before the engine's output is taken. */
   turn(nowMs: number, isLeader: boolean, members: Members): void {
-    const { engine, isDiskFull } = this.#context;
-    const isFull = isDiskFull();
+    const { engine, diskShortage } = this.#context;
+    const own = diskShortage();
+    const delays = own.isPassing && (isLeader || this.#avoidsLeading) && !this.lacksQuorum(members);
+    this.#delaysSinceMs = delays ? Math.min(this.#delaysSinceMs, nowMs) : Infinity;
+    const avoidsLeading = isLasting(own) || nowMs >= this.#delaysSinceMs + PASSING_MS_MAX;
     this.#wasLeader = isLeader;
-    if (isFull !== this.#wasFull) {
-      this.#wasFull = isFull;
+    if (avoidsLeading !== this.#avoidsLeading) {
+      this.#avoidsLeading = avoidsLeading;
       this.#lastAttemptMs = -Infinity;
       this.#successor = 0;
       this.#failedAttempts = 0;
-      engine.avoidLeading(isFull);
+      engine.avoidLeading(avoidsLeading);
     }
-    if (!isFull || !isLeader || nowMs - this.#lastAttemptMs < HANDOVER_RETRY_MS) return;
+    if (!avoidsLeading || !isLeader || nowMs - this.#lastAttemptMs < HANDOVER_RETRY_MS) return;
     this.#lastAttemptMs = nowMs;
     // The last attempt has failed. So begin with the next voter, and try the same one last.
     const candidates = this.#findSuccessors(members);
@@ -80,82 +74,89 @@ export class FullDiskPolicy {
 
   /** When the next attempt to hand over leadership is due; Infinity if none is needed. */
   get dueMs(): number {
-    return this.#wasFull && this.#wasLeader ? this.#lastAttemptMs + HANDOVER_RETRY_MS : Infinity;
+    if (!this.#wasLeader) return Infinity;
+    return this.#avoidsLeading ? this.#lastAttemptMs + HANDOVER_RETRY_MS : this.#delaysSinceMs + PASSING_MS_MAX;
+  }
+
+  /**
+   * The level by which this node admits commands if it leads: the worst of a voter that the group needs. Its own level
+   * counts only up to `full`, because sessions need their renewals while the others can store them.
+   */
+  findLevel(members: Members): ShortageLevel {
+    const { directory, diskShortage } = this.#context;
+    const own = diskShortage();
+    if (own.level === "none" && !directory.hasLowDisk) return "none";
+    const holds = (level: ShortageLevel): boolean =>
+      ((level === "low" || level === "full") && reaches(own, level)) || this.#needs(members, this.#hasLevel(level));
+    return WORST_FIRST.find(holds) ?? "none";
   }
 
   /** Whether too few voters have space, so that no leader can accept writes. */
   lacksQuorum(members: Members): boolean {
-    const { directory, isDiskFull } = this.#context;
-    return (isDiskFull() || directory.hasFullDisk) && this.#needsVoterWith("regaining", members);
+    return this.#isAnyFull && this.#needs(members, this.#hasLevel("full"));
+  }
+
+  isOverdrawn(members: Members): boolean {
+    return this.#isAnyFull && this.#needs(members, this.#hasLevel("overdrawn"));
   }
 
   /** Why a leader cannot accept this write now; `null` if it can. The code is `DISK_FULL` only if waiting would not help. */
   findRefusal(members: Members, request: RequestId): QuorateError | null {
-    const { group, directory, isDiskFull } = this.#context;
-    if (this.lacksQuorum(members))
-      return this.#needsVoterWith("full", members) ? writesPaused(group, request) : writesWait(group, request);
-    if (!isDiskFull()) return null;
-    // Another voter has space. Refer the client to it, unless several attempts to hand over have
-    // failed.
+    const { group, diskShortage } = this.#context;
+    if (this.lacksQuorum(members)) {
+      const lasts = this.#needs(members, (member) => isLasting(this.#shortageOf(member)));
+      return lasts ? writesPaused(group, request) : writesWait(group, request);
+    }
+    const own = diskShortage();
+    if (!reaches(own, "full")) return null;
+    if (own.isPassing) return writesWait(group, request);
+    // Another voter has space. Refer the client to it, unless several attempts to hand over have failed.
     if (this.#failedAttempts >= HANDOVER_ATTEMPTS_MAX || this.#findSuccessors(members).length === 0)
-      return SHOWS.full(directory.ownAnnouncement) ? writesPaused(group, request) : writesWait(group, request);
+      return writesPaused(group, request);
     return noLeader(group, this.#successor, "not-applied", request);
-  }
-
-  isSpaceLow(members: Members): boolean {
-    return this.#context.directory.hasLowDisk && this.#needsVoterWith("low", members);
-  }
-
-  isStrained(members: Members): boolean {
-    return this.#context.directory.hasFullDisk && this.#needsVoterWith("strained", members);
-  }
-
-  isOverdrawn(members: Members): boolean {
-    return this.#context.directory.hasFullDisk && this.#needsVoterWith("backlogged", members);
   }
 
   /** Whether another living member has an overdrawn disk, even if the group can do without it. */
   hasOverdrawnPeer({ voters, nonVoters }: Members): boolean {
-    const { directory, node } = this.#context;
+    const context = this.#context;
     const isOverdrawnPeer = (member: Member): boolean =>
-      member.node !== node && this.#has("backlogged", member) && !this.#isDown(member);
-    return directory.hasFullDisk && [...voters, ...nonVoters].some(isOverdrawnPeer);
+      member.node !== context.node && reaches(this.#shortageOf(member), "overdrawn") && isLiving(context, member);
+    return context.directory.hasFullDisk && [...voters, ...nonVoters].some(isOverdrawnPeer);
   }
 
   /** Whether this node and a quorum can still store commands that add no data. */
   hasLogSpace(members: Members): boolean {
     const { logExhausted } = this.#context.directory.ownAnnouncement;
-    return logExhausted !== true && !this.#needsVoterWith("exhausted", members);
+    return logExhausted !== true && !this.#needs(members, this.#isExhausted);
   }
 
-  /** Whether a living voter has `shortage`, and the other living voters are no quorum. */
-  #needsVoterWith(shortage: Shortage, members: Members): boolean {
-    const quorum = quorumOf(members);
-    const living = quorum.voters.filter((voter) => !this.#isDown(voter));
-    const others = living.filter((voter) => !this.#has(shortage, voter));
-    const bits = others.reduce((all, { node, incarnation }) => all | quorum.bit(node, incarnation), 0);
-    return others.length < living.length && !quorum.isAcceptQuorum(bits);
+  get #isAnyFull(): boolean {
+    return this.#context.directory.hasFullDisk || reaches(this.#context.diskShortage(), "full");
   }
 
   /** While no leader could accept growth, a voter qualifies only if it could store deletes, and this node never will. */
   #findSuccessors(members: Members): readonly number[] {
-    const shortage = this.lacksQuorum(members) && this.#context.directory.isOwnDiskStuck ? "exhausted" : "regaining";
-    if (this.#needsVoterWith(shortage, members)) return [];
-    return members.voters
-      .filter((voter) => !this.#has(shortage, voter) && !this.#isDown(voter))
-      .map(({ node }) => node);
+    const context = this.#context;
+    const onlyDeletes = this.lacksQuorum(members) && context.directory.isOwnDiskStuck;
+    const isShort = onlyDeletes ? this.#isExhausted : this.#hasLevel("full");
+    if (this.#needs(members, isShort)) return [];
+    return members.voters.filter((voter) => !isShort(voter) && isLiving(context, voter)).map(({ node }) => node);
   }
 
-  #has(shortage: Shortage, { node, incarnation }: Member): boolean {
-    const { node: self, directory, isDiskFull } = this.#context;
-    if (node === self && shortage === "regaining") return isDiskFull();
-    const announced = directory.announcementOf(node, incarnation);
-    return announced !== null && SHOWS[shortage](announced);
+  #needs(members: Members, isShort: (member: Member) => boolean): boolean {
+    return findNeededMember(this.#context, voterQuorumOf(members), isShort) !== 0;
   }
 
-  #isDown({ node, incarnation }: Member): boolean {
-    for (const { from, isAlive } of this.#context.heardNodes.all())
-      if (isAlive && from.node === node && from.incarnation === incarnation) return false;
-    return node !== this.#context.node;
+  #hasLevel(least: ShortageLevel): (member: Member) => boolean {
+    return (member) => reaches(this.#shortageOf(member), least);
+  }
+
+  readonly #isExhausted = ({ node, incarnation }: Member): boolean =>
+    this.#context.directory.announcementOf(node, incarnation)?.logExhausted === true;
+
+  /** This node knows its own shortage a turn before it announces it. */
+  #shortageOf({ node, incarnation }: Member): Shortage | undefined {
+    const context = this.#context;
+    return node === context.node ? context.diskShortage() : context.directory.announcementOf(node, incarnation)?.disk;
   }
 }

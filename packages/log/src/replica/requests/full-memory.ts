@@ -1,8 +1,11 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import { isSynchronous, type Member, type Members, quorumOf, standbyReplicasOf } from "@quorate/paxos";
+import { isSynchronous, type Member, type Members } from "@quorate/paxos";
 import { memoryFull, readsTooMuch } from "../../errors.ts";
+import { reaches } from "../../shortage.ts";
+import type { Announcement } from "../../transport/transport.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 import { admits, type CommandTraits } from "./shortage-policy.ts";
+import { findNeededMember, standbyQuorumOf, voterQuorumOf } from "./shortage-quorum.ts";
 
 /** A command may always read this much. */
 const COMMAND_BYTES_MIN = 8 << 20;
@@ -20,8 +23,8 @@ export function findMemoryRefusal(
   const node = findNeededFullMember(context, members);
   if (node === 0) return null;
   // Peers do not announce how much of their margin is left. So only a leader that is full itself has one to give.
-  const hasMargin = context.directory.ownAnnouncement.memoryFull === true && context.memoryShortage() === "none";
-  if (admits("memory", hasMargin ? "within-margin" : "beyond-margin", command)) return null;
+  const hasMargin = context.memoryShortage().level === "full";
+  if (admits("memory", hasMargin ? "full" : "overdrawn", command)) return null;
   return memoryFull(context.group, node, request);
 }
 
@@ -35,33 +38,18 @@ export function findReadRefusal(
   return bytes <= bytesMax ? null : readsTooMuch(group, node, Math.round(bytes), Math.round(bytesMax), request);
 }
 
-/**
- * Returns a member with full memory that the group cannot do without; 0 if there is none. The others fall behind
- * instead (rule 63). A member that is down does not count: it could never take its announcement back.
- */
+/** Returns a member with full memory that the group cannot do without, and that must not pause; 0 if there is none. */
 export function findNeededFullMember(context: ReplicaContext, members: Members): number {
-  const quorum = quorumOf(members);
-  const isVoterQuorum = (able: readonly Member[]): boolean =>
-    quorum.isAcceptQuorum(able.reduce((bits, { node, incarnation }) => bits | quorum.bit(node, incarnation), 0));
-  const standby = isSynchronous(members) ? standbyReplicasOf(members) : [];
-  return (
-    findNeededAmong(context, members.voters, isVoterQuorum) ||
-    findNeededAmong(context, standby, (able) => 2 * able.length > standby.length)
-  );
+  const announcementOf = ({ node, incarnation }: Member): Announcement | null =>
+    context.directory.announcementOf(node, incarnation);
+  const isShort = (member: Member): boolean => reaches(announcementOf(member)?.memory, "full");
+  const isUnfit = (member: Member): boolean => isFull(announcementOf(member));
+  const voter = findNeededMember(context, voterQuorumOf(members), isShort, isUnfit);
+  if (voter !== 0 || !isSynchronous(members)) return voter;
+  return findNeededMember(context, standbyQuorumOf(members), isShort, isUnfit);
 }
 
-function findNeededAmong(
-  { node: self, directory, heardNodes }: ReplicaContext,
-  members: readonly Member[],
-  isQuorum: (able: readonly Member[]) => boolean,
-): number {
-  const heard = [...heardNodes.all()].filter(({ isAlive }) => isAlive);
-  const living = members.filter(
-    ({ node, incarnation }) =>
-      node === self || heard.some(({ from }) => from.node === node && from.incarnation === incarnation),
-  );
-  const announces = (field: "memoryFull" | "diskFull", { node, incarnation }: Member): boolean =>
-    directory.announcementOf(node, incarnation)?.[field] === true;
-  if (isQuorum(living.filter((one) => !announces("memoryFull", one) && !announces("diskFull", one)))) return 0;
-  return living.find((one) => announces("memoryFull", one))?.node ?? 0;
+/** Whether a node takes no growth, for lack of either resource. */
+export function isFull(announcement: Announcement | null): boolean {
+  return reaches(announcement?.disk, "full") || reaches(announcement?.memory, "full");
 }

@@ -7,9 +7,7 @@
  *
  * Invariant: once the margin is used up, no admitted command adds data.
  */
-
-export type Resource = "disk" | "memory";
-export type Shortage = "within-margin" | "end-of-margin" | "beyond-margin";
+import type { Resource, ShortageLevel } from "../../shortage.ts";
 
 /** What the machines say about a command. Each answer may cost a trial run, so only those that matter are asked for. */
 export interface CommandTraits {
@@ -18,9 +16,10 @@ export interface CommandTraits {
   coordinates(): boolean;
 }
 
-export function admits(resource: Resource, shortage: Shortage, command: CommandTraits): boolean {
-  if (shortage === "within-margin" && command.coordinates()) return true;
-  if (shortage === "end-of-margin" && command.coordinates() && !command.needsMemory()) return true;
+/** @param level - at least `full`. */
+export function admits(resource: Resource, level: ShortageLevel, command: CommandTraits): boolean {
+  if (level === "full" && command.coordinates()) return true;
+  if (level === "strained" && command.coordinates() && !command.needsMemory()) return true;
   // A command that keeps the size of the state costs no memory, but it does cost log.
   return resource === "disk" ? command.freesSpace() : !command.needsMemory();
 }
