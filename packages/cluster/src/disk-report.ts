@@ -17,7 +17,7 @@ const SEARCHED_LOGS_MAX = 256;
 
 type ShortageFields = Pick<
   ReplicaReport,
-  "diskRemedy" | "diskBytesToAdd" | "diskBytesToDelete" | "diskBudgetBytesNeeded"
+  "diskRemedy" | "diskWaitsFor" | "diskBytesToAdd" | "diskBytesToDelete" | "diskBudgetBytesNeeded"
 >;
 
 /** Tells operators how full the disk is and what to do about it, and tells stores how much more data fits. */
@@ -82,7 +82,7 @@ export class DiskReport implements NodePart {
   }
 
   #describe(
-    { isPassing, bytesToAdd, bytesToDelete }: NonNullable<HostStatus["diskShortage"]>,
+    { isPassing, waitsFor, bytesToAdd, bytesToDelete }: NonNullable<HostStatus["diskShortage"]>,
     use: HostStatus["diskUse"],
   ): ShortageFields {
     const { capacityBytes = 0, fileSystemBytes = 0 } = use ?? {};
@@ -93,6 +93,7 @@ export class DiskReport implements NodePart {
     else if (bytesToDelete !== null && this.#isAllDataDeletable) diskRemedy = "delete";
     return {
       diskRemedy,
+      ...(diskRemedy === "wait" ? { diskWaitsFor: waitsFor } : {}),
       diskBytesToAdd: exceedsBudget ? Math.max(0, neededBytes - fileSystemBytes) : bytesToAdd,
       ...(exceedsBudget ? { diskBudgetBytesNeeded: neededBytes } : {}),
       ...(bytesToDelete === null ? {} : { diskBytesToDelete: bytesToDelete }),

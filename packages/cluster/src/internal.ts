@@ -49,6 +49,7 @@ export { isLeftBehind, requireOneCluster } from "./admin/rivals.ts";
 export { changeSiteSettings } from "./admin/site-settings.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec } from "./transactions/backup-images.ts";
+export { SnapshotLeases } from "./transactions/snapshot-leases.ts";
 export { type BackupSources, findSources } from "./transactions/backup-sources.ts";
 export { blameGroup, freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export { callEffects, callGroup, queryGroup } from "./runtime/group-calls.ts";

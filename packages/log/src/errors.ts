@@ -162,6 +162,14 @@ export function snapshotGone(group: number, slot: number): QuorateError {
   );
 }
 
+/** Creates the error for the download of a snapshot that a newer one has replaced on a disk without space for both. */
+export function snapshotRevoked(group: number, node: number, slot: number): QuorateError {
+  const words =
+    `node ${node} has dropped the snapshot of group ${group} during the backup, because writes needed its disk space. ` +
+    `Save again when fewer clients write, or double the node's disk space`;
+  return new QuorateError("COMPACTED", "not-applied", words, { group, node, slot });
+}
+
 /** Creates the error for a download that has found damage. Clients retry this code, and the repair has begun. */
 export function snapshotDamaged(group: number, slot: number, damage: QuorateError): QuorateError {
   const { file = "a file", offset = 0 } = damage.detail;

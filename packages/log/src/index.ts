@@ -83,3 +83,4 @@ export type {
 } from "./transport/fault-messages.ts";
 export type { ReplicaHoldings, Timeline, Timelines } from "./host/timeline.ts";
 export type { Shortage, ShortageLevel } from "./shortage.ts";
+export type { LeaseHolder } from "./store/backup-pins.ts";

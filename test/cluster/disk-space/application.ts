@@ -4,6 +4,7 @@ import { hasClass, PersistentMap } from "@quorate/base";
 import { fromReducer, keyed } from "@quorate/machine";
 import { jobQueue } from "../../../packages/sdk/src/recipes/job-queue.ts";
 import type { VirtualClient, VirtualCluster, VirtualNode } from "../virtual-cluster.ts";
+import { capacityOf, majorityBytesOf } from "./disks.ts";
 
 export const KIB = 1024;
 export const SEGMENT_BYTES = 256 * KIB;
@@ -11,8 +12,6 @@ export const SEGMENT_BYTES = 256 * KIB;
 const JOB_BYTES_MAX = SEGMENT_BYTES / 16;
 /** For the key, the revisions and the like. */
 const OVERHEAD_BYTES = 200;
-/** Writes may have to wait for several slow checkpoints. */
-const TIMEOUT_MS = 60_000;
 
 const notes = keyed(
   fromReducer({ name: "notes", version: 1, initial: "", apply: (_state, text) => [text ?? undefined, null] }),
@@ -100,15 +99,13 @@ export function isAccepted(call: Promise<unknown>): Promise<boolean> {
 }
 
 /** Rule 65, judged by the sizes of the files and of the disk, without the node's account. */
-export function assertRewritable({ id, replicas, disk }: VirtualNode): void {
-  const sizes = replicas.map((replica) => replica.state().snapshotBytes);
+export function assertRewritable(node: VirtualNode): void {
+  const sizes = node.replicas.map((replica) => replica.state().snapshotBytes);
   const neededBytes = sizes.reduce((sum, bytes) => sum + bytes, Math.max(...sizes) + 3 * SEGMENT_BYTES);
-  assert.ok(neededBytes <= disk.memory.bytesMax, `node ${id} could not rewrite its snapshots of ${sizes.join()} bytes`);
-}
-
-/** The size of the smallest disk in the best majority. The others may outgrow a smaller one. */
-export function majorityBytesOf({ nodes }: VirtualCluster): number {
-  return nodes.map(({ disk }) => disk.memory.bytesMax).toSorted((one, other) => one - other)[nodes.length >> 1]!;
+  assert.ok(
+    neededBytes <= capacityOf(node),
+    `node ${node.id} could not rewrite its snapshots of ${sizes.join()} bytes`,
+  );
 }
 
 export class Application {
@@ -125,7 +122,7 @@ export class Application {
 
   constructor(cluster: VirtualCluster, kinds: readonly Kind[], valueBytes: number) {
     this.cluster = cluster;
-    this.q = cluster.connect({ defaultTimeoutMs: TIMEOUT_MS });
+    this.q = cluster.connect();
     this.replica = kinds.includes("store") ? this.q.replicate("map", mapStore(), { onWarning() {} }) : null;
     this.#kinds = kinds;
     this.#valueBytes = valueBytes;
@@ -156,7 +153,7 @@ export class Application {
   }
 
   async delete(values: readonly Value[]): Promise<void> {
-    const q = this.cluster.connect({ defaultTimeoutMs: TIMEOUT_MS });
+    const q = this.cluster.connect();
     for (const { kind, key } of values) if (kind !== "jobs") await DATA[kind].write(this, q, key, null);
     await workOff(q, values.filter(({ kind }) => kind === "jobs").length);
     for (const value of values) this.values.delete(value);

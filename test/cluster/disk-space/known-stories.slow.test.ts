@@ -87,3 +87,20 @@ test("a full node that starts again takes no data before it has measured its dis
     checkpointBytesPerMs: 313,
     remedy: "move",
   }));
+
+for (const hasBudgets of [false, true])
+  test(`backups that vanish stop no write on a small ${hasBudgets ? "budget" : "disk"}`, () =>
+    tell({
+      seed: 1,
+      diskBytes: [4_000_000],
+      groups: 1,
+      isCold: false,
+      kinds: ["kv"],
+      valueBytes: 25_000,
+      writers: 40,
+      traffic: [],
+      waitMs: 1_000,
+      overwrites: true,
+      hasBudgets,
+      backups: "vanishes",
+    }));

@@ -25,33 +25,46 @@ async function start(t, segments: readonly number[]) {
       await world.sleep(error === null ? 30 : 3_000);
     }
   }
-  async function backUpSlowly(group: number, ms: number): Promise<void> {
+  /** Resolves with the error if the node drops the snapshot. */
+  async function backUpSlowly(group: number, ms: number): Promise<Error | undefined> {
     const replica = node.replica(group)!;
     const read = (slot, revision) =>
       new Promise((resolve, reject) =>
         replica.snapshot(slot, 0, revision, (error, part) => (error ? reject(error) : resolve(part))),
       );
     const { slot } = await read(0, replica.state().revision);
-    for (const endMs = world.nowMs + ms; world.nowMs < endMs; await world.sleep(500)) await read(slot, 0);
+    for (const endMs = world.nowMs + ms; world.nowMs < endMs; await world.sleep(500)) {
+      const { code, ...result } = await read(slot, 0).catch((error) => ({ code: error.code, error }));
+      if (code === undefined) continue;
+      assert.equal(code, "COMPACTED");
+      return result.error;
+    }
+    return undefined;
   }
   const checkpointBytes = (): number => node.assembled.host!.status().data!.checkpointBytes;
   return { cluster, world, node, q: cluster.connect(), put, backUpSlowly, checkpointBytes };
 }
 
-test("a slow backup of a full disk costs no lock", async (t) => {
+test("a slow backup of a full disk succeeds, and costs no lock", async (t) => {
   const { q, put, backUpSlowly } = await start(t, [16]);
   const held = await q.lock.acquire("job");
   await put(q.kv);
-  await backUpSlowly(1, 40_000);
+  assert.equal(await backUpSlowly(1, 40_000), undefined);
   assert.equal(held.state, "held");
 });
 
-test("overwrites wait for the space that a backup has pinned, and none fails", async (t) => {
-  const { q, put, backUpSlowly } = await start(t, [16]);
+test("a backup gives way to overwrites that need its space, and succeeds with the space that its error asks for", async (t) => {
+  const { world, node, q, put, backUpSlowly } = await start(t, [16]);
   await put(q.kv, 40);
-  const backup = backUpSlowly(1, 20_000);
-  for (let count = 0; count < 120; count++) await q.kv.put(`key ${count % 40}`, VALUE, { timeoutMs: 120_000 });
-  await backup;
+  const backUpUnderLoad = async (): Promise<Error | undefined> => {
+    const backup = backUpSlowly(1, 20_000);
+    for (let count = 0; count < 120; count++) await q.kv.put(`key ${count % 40}`, VALUE);
+    return backup;
+  };
+  assert.match((await backUpUnderLoad())!.message, /writes needed its disk space.*double the node's disk space/u);
+  node.disk.memory.bytesMax *= 2;
+  await world.sleep(1_500);
+  assert.equal(await backUpUnderLoad(), undefined);
 });
 
 test("rows that were deleted during a backup leave a full disk afterwards", async (t) => {

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { adviseOnFullDisk } from "@quorate/client";
 import type { VirtualNode } from "../virtual-cluster.ts";
-import { type Application, majorityBytesOf, type Value } from "./application.ts";
+import type { Application, Value } from "./application.ts";
+import { capacityOf, grow, majorityBytesOf } from "./disks.ts";
 
 const RESUME_MS = 60_000;
 /** A node measures its disk once a second. */
@@ -23,7 +24,7 @@ export async function followStatus(application: Application, preferred: Remedy):
   await world.until(() => nodes.every((node) => node.assembled.status().diskBytesToDelete !== 0), RESUME_MS);
   const reports = nodes.map((node) => node.assembled.status()).filter(({ diskFull }) => diskFull === 1);
   for (const { node, diskBytesToDelete } of reports)
-    if (cluster.node(node).disk.memory.bytesMax >= majorityBytesOf(cluster))
+    if (capacityOf(cluster.node(node)) >= majorityBytesOf(cluster))
       assert.notEqual(diskBytesToDelete, undefined, `node ${node} has filled its own disk, and asks for space`);
 
   const exhaustedFirst = reports.toSorted((one, other) => (other.diskExhausted ?? 0) - (one.diskExhausted ?? 0));
@@ -34,11 +35,11 @@ export async function followStatus(application: Application, preferred: Remedy):
   const mayDelete = advisesDeletes || application.replica === null || sumOf(deletableOf(application)) >= askedBytes;
   if (preferred === "delete" && mayDelete) await deleteBytes(application, askedBytes);
   else
-    for (const { node, diskBytesToAdd } of exhaustedFirst) {
+    for (const report of exhaustedFirst) {
       // The only node has nobody to copy its data from.
       if (preferred === "move" && nodes.length > 1)
-        await moveToLargerDisk(application, cluster.node(node), diskBytesToAdd);
-      else cluster.node(node).disk.memory.bytesMax += diskBytesToAdd;
+        await moveToLargerDisk(application, cluster.node(report.node), report);
+      else await grow(cluster.node(report.node), report);
     }
   await world.sleep(NOTICE_MS);
   await waitFor(application, "writes have not resumed", RESUME_MS, () => application.add(1));
@@ -51,10 +52,9 @@ export async function cleanUp(application: Application): Promise<void> {
   const hasCaughtUp = (node: VirtualNode): boolean =>
     nodes.every((other) => node.replica()!.state().appliedTo >= other.replica()!.state().appliedTo);
   // The history of a keyspace expires within this time.
-  await waitFor(application, "a node has not recovered, although the data is deleted", 15 * RESUME_MS, () => {
+  await waitFor(application, "a node has not recovered, although the data is deleted", 15 * RESUME_MS, async () => {
     // The data of a store is left.
-    if (application.replica !== null)
-      for (const { assembled, disk } of nodes) disk.memory.bytesMax += assembled.status().diskBytesToAdd ?? 0;
+    if (application.replica !== null) for (const node of nodes) await grow(node, node.assembled.status());
     return nodes.every((node) => !node.isDiskFull && hasCaughtUp(node));
   });
 }
@@ -70,12 +70,13 @@ async function deleteBytes(application: Application, bytes: number): Promise<voi
 }
 
 /** As "Replace a dead machine" in `docs/operating/cluster.md`. */
-async function moveToLargerDisk(application: Application, node: VirtualNode, bytesToAdd: number): Promise<void> {
+async function moveToLargerDisk(application: Application, node: VirtualNode, report: object): Promise<void> {
   const { cluster } = application;
   const groupCount = Math.max(...cluster.nodes.map(({ replicas }) => replicas.length));
-  const bytesMax = node.disk.memory.bytesMax + bytesToAdd;
+  const { bytesMax } = node.disk.memory;
   node.wipe();
   node.disk.memory.bytesMax = bytesMax;
+  await grow(node, report);
   await cluster.join(node);
   const hasItsData = async (): Promise<boolean> =>
     (await node.assembled.placement.hasCaughtUp()) &&

@@ -1,6 +1,7 @@
 /** Overwrites outrun the checkpoints of a disk on which the data fits (rule 65). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { adviseOnFullDisk } from "@quorate/client";
 import { startCluster } from "../virtual-cluster.ts";
 
 const SEGMENT_BYTES = 256 * 1024;
@@ -30,3 +31,27 @@ for (const { kind, factor } of [
     await Promise.all(Array.from({ length: WRITERS }, (_, writer) => overwrite(writer)));
     assert.deepEqual(codes, []);
   });
+
+test("overwrites on three disks of the planned size change no leader, and no follower loads a snapshot", async (t) => {
+  const cluster = await startCluster(t, { nodes: 3, groups: 0, limitMs: 600_000 });
+  const { nodes, world } = cluster;
+  for (const { id, disk } of nodes) {
+    disk.memory.bytesMax = Math.ceil(2.2 * KEYS * VALUE.length) + 6 * SEGMENT_BYTES;
+    disk.limitWrites(3_000 + 1_000 * id, "snapshot/");
+  }
+  await world.sleep(1_500);
+  const [q, leader] = [cluster.connect(), await cluster.leader()];
+  const ballot = leader.openBallotIn(1);
+  const waits = new Set<string>();
+  async function overwrite(writer: number): Promise<void> {
+    for (let count = writer; count < 8 * KEYS; count += WRITERS) {
+      await q.kv.put(`key ${count % KEYS}`, VALUE);
+      for (const report of nodes.map(({ assembled }) => assembled.status()))
+        if (report.diskFull === 1) waits.add(adviseOnFullDisk(report).split(".")[0]!);
+    }
+  }
+  await Promise.all(Array.from({ length: WRITERS }, (_, writer) => overwrite(writer)));
+  assert.ok(waits.has("it waits for a checkpoint of group 1"), [...waits].join());
+  assert.equal(leader.openBallotIn(1), ballot);
+  for (const node of nodes) assert.equal(node.replica()!.status().counters["snapshots-installed"] ?? 0, 0);
+});

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { DATA, KIB } from "./application.ts";
+import { BACKUP_ENDS } from "./backups.ts";
 import { REMEDIES } from "./operator.ts";
 import { type Story, TRAFFIC } from "./story.ts";
 
@@ -23,5 +24,7 @@ export function stories(waitMsMax: number): fc.Arbitrary<Story> {
     overwrites: fc.boolean(),
     checkpointBytesPerMs: fc.option(fc.integer({ min: 300, max: 3_000 }), { nil: undefined, freq: 2 }),
     remedy: fc.constantFrom(...REMEDIES),
+    hasBudgets: fc.boolean(),
+    backups: fc.constantFrom(undefined, ...BACKUP_ENDS),
   });
 }

@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { hostLimitsOf } from "../../../sim/src/world/node-options.ts";
 import { VirtualCluster, type VirtualNode, VirtualWorld } from "../virtual-cluster.ts";
-import { Application, isAccepted, KIB, type Kind, machinesFor, majorityBytesOf, SEGMENT_BYTES } from "./application.ts";
+import { Application, isAccepted, KIB, type Kind, machinesFor, SEGMENT_BYTES } from "./application.ts";
+import { abandonBackup, type BackupEnd } from "./backups.ts";
+import { budgetOf, majorityBytesOf, setBudget } from "./disks.ts";
 import { cleanUp, followStatus, type Remedy } from "./operator.ts";
 
 /** Each takes a block of the log, so together they fill more than the three segments of a full node. */
@@ -13,6 +15,8 @@ const SIMULATED_PAUSE_MS_MAX = 2_000;
 const LOGIN_BYTES = 100;
 /** With large values, they write more than most disks hold. */
 const OVERWRITES = 120;
+/** The overwrites, rounds of writers, or events between two backups. */
+const BACKUP_EVERY = 40;
 
 /** What happens on the full disks. Expiries are prepared before. */
 export const TRAFFIC = {
@@ -51,6 +55,10 @@ export interface Story {
   /** How fast each file of a snapshot is written. */
   readonly checkpointBytesPerMs?: number | undefined;
   readonly remedy?: Remedy;
+  /** Whether `diskBytes` are budgets on large disks. */
+  readonly hasBudgets?: boolean;
+  /** How the backups end that begin while the disks fill, and are full. */
+  readonly backups?: BackupEnd | undefined;
 }
 
 function describe({ id, running, replicas, disk: { memory } }: VirtualNode): string {
@@ -70,10 +78,14 @@ export async function tell(story: Story): Promise<void> {
     groups,
     machines: machinesFor(kinds),
     hostLimits,
+    perNode: ({ id }) => ({ diskBudgetBytes: budgetOf(cluster.node(id)) }),
   });
+  let excess = "";
   try {
-    for (const { id, disk } of cluster.nodes) {
-      disk.memory.bytesMax = diskBytes[id - 1]!;
+    for (const node of cluster.nodes) {
+      const { id, disk } = node;
+      if (story.hasBudgets) setBudget(node, diskBytes[id - 1]!, (words) => (excess ||= words));
+      else disk.memory.bytesMax = diskBytes[id - 1]!;
       disk.limitWrites(checkpointBytesPerMs, "snapshot/");
     }
     await cluster.start();
@@ -87,6 +99,7 @@ export async function tell(story: Story): Promise<void> {
     }
     await fill(application, story);
     for (let event = 0; event < EVENTS; event++) {
+      await backUpIfDue(cluster, story, event);
       for (const name of traffic) await TRAFFIC[name](application, event, story);
       if (pauseMs > SIMULATED_PAUSE_MS_MAX) world.time.skip(pauseMs - SIMULATED_PAUSE_MS_MAX);
       await world.sleep(Math.min(pauseMs, SIMULATED_PAUSE_MS_MAX));
@@ -97,6 +110,7 @@ export async function tell(story: Story): Promise<void> {
     if (!kinds.includes("store")) assert.ok(storedBytes > usableBytes / 4, `only ${storedBytes} bytes were accepted`);
     await followStatus(application, story.remedy ?? "delete");
     await cleanUp(application);
+    assert.equal(excess, "", excess);
   } catch (cause) {
     throw new Error([cause.message, ...cluster.nodes.map(describe)].join("\n"), { cause });
   } finally {
@@ -104,15 +118,23 @@ export async function tell(story: Story): Promise<void> {
   }
 }
 
-async function fill(application: Application, { writers, overwrites = false }: Story): Promise<void> {
+async function backUpIfDue(cluster: VirtualCluster, { backups }: Story, count: number): Promise<void> {
+  if (backups !== undefined && count % BACKUP_EVERY === BACKUP_EVERY / 2) await abandonBackup(cluster, backups);
+}
+
+async function fill(application: Application, story: Story): Promise<void> {
+  const { writers, overwrites = false } = story;
   const { cluster, values } = application;
   if (overwrites) {
     await application.add(writers);
     const targets = [...values].filter(({ kind }) => kind !== "jobs");
-    for (let count = 0; count < OVERWRITES && targets.length > 0; count++)
+    for (let count = 0; count < OVERWRITES && targets.length > 0; count++) {
+      await backUpIfDue(cluster, story, count);
       await application.put(targets[count % targets.length]!);
+    }
   }
-  for (let refusals = 0; refusals < 3;) {
+  for (let refusals = 0, round = 0; refusals < 3; round++) {
+    await backUpIfDue(cluster, story, round);
     refusals = (await application.add(writers)) ? 0 : refusals + 1;
     if (refusals > 0) await cluster.world.sleep(3_000);
   }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryDisk } from "@quorate/log";
-import { restoreFolders } from "@quorate/server/portable";
-import { openBackup, saveBackup } from "../../../sim/src/clients/backup-file.ts";
+import { downloadCluster, restoreFolders } from "@quorate/server/portable";
+import { openBackup, saveBackup, writeBackup } from "../../../sim/src/clients/backup-file.ts";
 import { createCluster, startCluster } from "../virtual-cluster.ts";
 import { accounts, keysIn, MACHINES, startBank, stepOf } from "./accounts.ts";
 
@@ -82,3 +82,38 @@ test("a slow download outlasts newer checkpoints and lost connections, and reads
   const positions = parts.packets.map((packet) => packet["frame"].position);
   assert.deepEqual(positions, [...new Set(positions)]);
 });
+
+for (const end of ["vanishes", "gives up", "goes on"])
+  test(`frozen snapshots stay ${end === "goes on" ? "for minutes" : "only for seconds"} if the backup ${end}`, async (t) => {
+    const { cluster, world, q, a, b } = await startBank(t, { nodes: 1, limits: { checkpointEntries: 5 } });
+    await q.atomic().call(a, -1).call(b, 1).commit();
+    const operator = cluster.connect();
+    let proceed: ((succeeds: boolean) => void) | undefined;
+    const options = { file: "backup", endpoints: cluster.endpoints };
+    const saving = downloadCluster(
+      operator,
+      operator.process.clock,
+      options,
+      () => "id",
+      async (downloads) => {
+        assert.equal(proceed, undefined, "the backup does not begin again");
+        return (await new Promise((resolve) => (proceed = resolve))) ? writeBackup(downloads) : null;
+      },
+    );
+    await world.until(() => proceed !== undefined);
+    for (let index = 0; index < 30; index++, await world.sleep(20)) await q.kv.put("small", String(index));
+    const snapshots = () =>
+      cluster
+        .node(1)
+        .disk.memory.paths()
+        .filter((path) => /\/0*1-.*\.snap$/u.test(path));
+    assert.equal(snapshots().length, 2);
+    if (end === "goes on") {
+      world.resetConnections(operator);
+      await world.sleep(100_000);
+      proceed!(true);
+      await saving;
+    } else if (end === "gives up") proceed!(false);
+    else operator.process.end();
+    await world.until(() => snapshots().length === 1, end === "vanishes" ? 8_000 : 18_000);
+  });

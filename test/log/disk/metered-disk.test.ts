@@ -46,3 +46,19 @@ test("a node's own files never change its capacity, also if operations fail or a
     }),
   );
 });
+
+test("an enforced budget refuses growth beyond it, unless the files exceed it already", () => {
+  for (const { bytes, codes } of [
+    { bytes: 600, codes: [undefined, "DISK_FULL", "DISK_FULL"] },
+    { bytes: 1_200, codes: [undefined, undefined, undefined] },
+  ]) {
+    const turns = new Turns();
+    const disk = new MeteredDisk(new MemoryDisk({ runLater: turns.later }), ["own"], 1_000);
+    turns.finish((done) => OPERATIONS.create(disk, { path: "own/a", bytes }, done));
+    disk.enforceBudget();
+    const codeOf = (kind, step) =>
+      turns.finish((done) => OPERATIONS[kind](disk, step, (error) => done(null, error?.code)));
+    const found = [400, 1].map((added) => codeOf("append", { path: "own/a", bytes: added }));
+    assert.deepEqual([...found, codeOf("create", { path: "own/b", bytes: 1 })], codes);
+  }
+});

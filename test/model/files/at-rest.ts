@@ -43,7 +43,7 @@ export class AtRest {
   async check(rotting: VirtualNode | undefined, rot: RotEverywhere | undefined): Promise<void> {
     const [{ world }, { all }] = [this.#run, this.#nodes];
     const intact = all.filter((node) => node !== rotting);
-    await this.#endAbandonedReads();
+    await world.sleep(Math.max(0, this.#copies.keptUntilMs - world.nowMs));
     if (rotting !== undefined) {
       await this.#untilWell();
       await this.#checkRows(rotting);
@@ -65,15 +65,6 @@ export class AtRest {
     for (const [node, { openFiles }] of this.#nodes.disks) {
       assert.deepEqual(pathsOf(openFiles), [], `node ${node.id} has stopped with open files`);
       await this.#copies.inspect(node, true);
-    }
-  }
-
-  /** Waits for the end of the time for which a node keeps files. If that is too dear, restarts the node. */
-  async #endAbandonedReads(): Promise<void> {
-    const { world } = this.#run;
-    for (const node of this.#nodes.all) {
-      const ms = (this.#copies.keptUntilMs.get(node.process) ?? 0) - world.nowMs;
-      if (ms > 0) await (this.#nodes.all.length === 1 && ms <= 60_000 ? world.sleep(ms) : node.restart());
     }
   }
 

@@ -16,12 +16,12 @@ export interface Pace {
   readonly abandonsAfter?: number;
 }
 
-/** How long a node keeps the files of a reader that has gone away. */
-const KEPT_MS = { frozen: 3_600_000, other: 60_000 };
+/** How long a node may keep the files of a reader whose connection has ended. */
+const KEPT_MS = 12_000;
 
 export class Copies {
-  /** Until when each process may keep files for readers that have not finished. */
-  readonly keptUntilMs = new Map<VirtualNode["process"], number>();
+  /** Until when the nodes may keep files for readers that have not finished. */
+  keptUntilMs = 0;
   readonly #run: Run;
   readonly #nodes: Nodes;
   readonly #rows: Rows;
@@ -44,7 +44,7 @@ export class Copies {
     const { world, cluster, moveCount, startCount } = this.#run;
     const [client, endRead, beganMs] = [this.#run.connect(), this.#rows.beginRead(), world.nowMs];
     const abandoned = new Error("abandoned");
-    let [parts, tries, restarts, isSaved] = [0, 0, 0, false];
+    let [parts, tries, isSaved] = [0, 0, false];
     const paced =
       (download: WriteSnapshot): WriteSnapshot =>
       (writer) => {
@@ -54,7 +54,7 @@ export class Copies {
           if (++partsOfGroup === 1) await world.sleep(pauseMs);
           await writer.write(bytes);
         };
-        return download({ write, restart: () => (restarts++, writer.restart()) });
+        return download({ write, restart: () => writer.restart() });
       };
     this.#backupsRunning += 1;
     try {
@@ -72,8 +72,7 @@ export class Copies {
       const isSpoiled = !isSaved && this.#nodes.wasHit(["full", "unreadable", "failed sync"], beganMs - 1_000);
       if (error !== abandoned && !(error instanceof QuorateError && isSpoiled)) throw error;
     }
-    if (!isSaved || tries > 1 || restarts > 0)
-      for (const node of this.#nodes.all) this.#noteKept(node.process, KEPT_MS.frozen);
+    this.keptUntilMs = world.nowMs + KEPT_MS;
     this.#backupsRunning -= 1;
     this.#lastBackupMs = world.nowMs;
     client.process.end();
@@ -88,7 +87,7 @@ export class Copies {
     const installed = () => this.#nodes.replica(node, group)?.status().counters["snapshots-installed"];
     const installedBefore = installed();
     try {
-      if ((await this.readSnapshot(node, group, freezes, pace)) !== null) return;
+      await this.readSnapshot(node, group, freezes, pace);
     } catch (error) {
       const isShared = () =>
         this.#backupsRunning > 0 || Math.max(this.#lastBackupMs, this.#finishedMs.get(group) ?? 0) >= beganMs;
@@ -103,20 +102,37 @@ export class Copies {
           (hasEnded() || isSpoiled || isShared() || (freezes && installed() !== installedBefore)));
       if (!isExplained) throw error;
     }
-    this.#noteKept(process, freezes ? KEPT_MS.frozen : KEPT_MS.other);
   }
 
   /** Returns a checked snapshot that has the present revision of the replica; null if the reader goes away. */
-  async readSnapshot(node: VirtualNode, group: number, freezes: boolean, { pauseMs, abandonsAfter }: Pace) {
+  async readSnapshot(node: VirtualNode, group: number, freezes: boolean, pace: Pace) {
+    const holder = { isConnected: true };
+    let save: WriteSnapshot | null = null;
+    try {
+      return (save = await this.#readParts(node, group, freezes, pace, holder));
+    } finally {
+      holder.isConnected = false;
+      if (save === null) this.keptUntilMs = this.#run.world.nowMs + KEPT_MS;
+    }
+  }
+
+  async #readParts(
+    node: VirtualNode,
+    group: number,
+    freezes: boolean,
+    { pauseMs, abandonsAfter }: Pace,
+    holder: object,
+  ) {
     const [process, replica] = [node.process!, this.#nodes.replica(node, group)!];
     const { revision, appliedTo } = replica.state();
-    let slot = freezes ? await ask<number>(process, (done) => replica.freeze!(done)) : 0;
+    let slot = freezes ? await ask<number>(process, (done) => replica.freeze!(done, holder)) : 0;
     if (freezes) assert.equal(slot, appliedTo);
     const parts: Uint8Array[] = [];
     for (let position = 0, bytesTotal = Infinity; position < bytesTotal; position += parts.at(-1)!.length) {
       if (parts.length === abandonsAfter) return null;
       if (slot > 0 && parts.length <= 1) await this.#run.world.sleep(pauseMs);
-      const read = () => ask<SnapshotChunk>(process, (done) => replica.snapshot(slot, position, revision, done));
+      const read = () =>
+        ask<SnapshotChunk>(process, (done) => replica.snapshot(slot, position, revision, done, holder));
       // A replica that closes gives up its frozen state. Only the next answer shows that it has closed.
       let part = await read().catch((error) => (error.code === "COMPACTED" ? read() : Promise.reject(error)));
       // A client asks again if it has lost the answer.
@@ -173,9 +189,5 @@ export class Copies {
     for (const store of ["kv", "keyspace", "rooms"] as const) await checkScan(what, client, store, () => possible);
     client.process.end();
     copy.node(1).kill();
-  }
-
-  #noteKept(process: VirtualNode["process"], ms: number): void {
-    this.keptUntilMs.set(process, Math.max(this.keptUntilMs.get(process) ?? 0, this.#run.world.nowMs + ms));
   }
 }

@@ -6,12 +6,14 @@ export function adviseOnFullDisk(report: Readonly<Record<string, unknown>>): str
 }
 
 function describeRemedy(report: Readonly<Record<string, unknown>>): string {
-  const { diskRemedy, diskBytesToAdd, diskBytesToDelete, diskBudgetBytesNeeded } = report;
+  const { diskRemedy, diskWaitsFor, diskBytesToAdd, diskBytesToDelete, diskBudgetBytesNeeded } = report;
   if (typeof diskBytesToAdd !== "number") return "free some space, or delete data";
   const add = describeGrowth(diskBytesToAdd, diskBudgetBytesNeeded);
+  if (diskRemedy === "wait" || diskBytesToDelete === 0) {
+    const waitsFor = typeof diskWaitsFor === "string" ? diskWaitsFor : "its checkpoints";
+    return `it waits for ${waitsFor}. If that lasts or happens often, ${add}`;
+  }
   if (typeof diskBytesToDelete !== "number") return `${add}. It has too little to rewrite its snapshots`;
-  if (diskRemedy === "wait" || diskBytesToDelete === 0)
-    return `its checkpoints are freeing space. If that happens often, ${add}`;
   const amount = showRoundedUp(diskBytesToDelete);
   if (diskRemedy === "delete") return `delete ${amount} of the data that it stores, or ${add}`;
   return `${add}. Stores and some state machines cannot delete on a full disk, so deletes help only if you have ${amount} of other data`;

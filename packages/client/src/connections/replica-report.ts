@@ -41,12 +41,14 @@ export interface ReplicaReport {
   /**
    * While the disk is full: what ends that.
    *
-   * - `wait`: checkpoints are about to free enough.
+   * - `wait`: `diskWaitsFor` is about to free enough.
    * - `delete`: delete `diskBytesToDelete` of data.
    * - `add-space`: add `diskBytesToAdd` of free space.
    * - `raise-budget`: restart the node with `diskBudgetBytesNeeded`, and add `diskBytesToAdd` of free space, which may be 0.
    */
   readonly diskRemedy?: "wait" | "delete" | "add-space" | "raise-budget";
+  /** With the remedy `wait`: for what, such as "a checkpoint of group 2". */
+  readonly diskWaitsFor?: string;
   /** While the disk is full: the free space to add, so that writes resume without deletes. */
   readonly diskBytesToAdd?: number;
   /** While the disk is full: the budget with which writes resume without deletes. Absent if the present one suffices. */

@@ -182,11 +182,11 @@ function markStopped(local: LocalReplica, error: QuorateError): void {
 function withFreshSnapshots(replica: ServedReplica): ServedReplica {
   return {
     ...replica,
-    snapshot: (slot, position, minRevision, done) => {
-      if (slot > 0) return replica.snapshot(slot, position, minRevision, done);
+    snapshot: (slot, position, minRevision, done, holder) => {
+      if (slot > 0) return replica.snapshot(slot, position, minRevision, done, holder);
       probeRead(replica, (error) => {
         if (error !== null) return done(error, undefined as never);
-        replica.snapshot(slot, position, Math.max(minRevision, replica.status().revision), done);
+        replica.snapshot(slot, position, Math.max(minRevision, replica.status().revision), done, holder);
       });
     },
   };

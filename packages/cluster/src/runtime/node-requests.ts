@@ -1,4 +1,5 @@
 import { type Clock, type Codec, QuorateError, reasonOf } from "@quorate/base";
+import type { LeaseHolder } from "@quorate/log";
 import type { AnswerNodeRequest, ClientPort } from "@quorate/net";
 import type { AskNode } from "@quorate/placement";
 import type { Bugs } from "./bugs.ts";
@@ -26,7 +27,7 @@ export function askThrough(clock: Clock, port: () => Pick<ClientPort, "askNode">
  * Answers the requests of one topic. The topic defines the bytes of request and answer. If the
  * function throws, the sender gets the error.
  */
-export type AnswerTopic = (content: Uint8Array) => Uint8Array | Promise<Uint8Array>;
+export type AnswerTopic = (content: Uint8Array, holder?: LeaseHolder) => Uint8Array | Promise<Uint8Array>;
 
 /**
  * Returns a function that answers node requests. It calls the function for the topic of the
@@ -34,14 +35,14 @@ export type AnswerTopic = (content: Uint8Array) => Uint8Array | Promise<Uint8Arr
  */
 export function answerTopics(topics: Readonly<Record<string, AnswerTopic>>, bugs: Bugs): AnswerNodeRequest {
   const answers = new Map(Object.entries(topics));
-  return (topic, content, done) => {
+  return (topic, content, done, holder) => {
     const answer = answers.get(topic);
     if (answer === undefined) {
       const why = `this node does not answer requests about "${topic}": it may run another release`;
       return done(new QuorateError("BAD_COMMAND", "not-applied", why), undefined as never);
     }
     const fail = (error: unknown): void => done(bugs.triage(`request "${topic}"`, error), undefined as never);
-    new Promise<Uint8Array>((resolve) => resolve(answer(content))).then((bytes) => done(null, bytes), fail);
+    new Promise<Uint8Array>((resolve) => resolve(answer(content, holder))).then((bytes) => done(null, bytes), fail);
   };
 }
 

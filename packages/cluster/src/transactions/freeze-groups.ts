@@ -32,6 +32,8 @@ export interface FreezeOptions {
   readonly misses: number;
   /** Needed if the cluster has effects (rule 50). */
   readonly pausesMain: boolean;
+  /** Called for each node that freezes a group, also if another one was faster. */
+  readonly onFrozen?: (group: number, frozen: FrozenGroup) => void;
 }
 
 /**
@@ -108,7 +110,7 @@ function freeze(
   { client }: Quorate,
   group: number,
   timeoutMs: number,
-  { clock, sources }: FreezeOptions,
+  { clock, sources, onFrozen }: FreezeOptions,
 ): Promise<FrozenGroup> {
   const known = client.endpoints().map(({ endpoint }) => endpoint);
   const unasked = [...rankSources(sources, known, group)];
@@ -119,7 +121,9 @@ function freeze(
     const ask = async (endpoint: string): Promise<void> => {
       try {
         const answer = await client.askNode(endpoint, FREEZE_TOPIC, freezeCodec.encode(group), { timeoutMs });
-        resolve({ endpoint, slot: freezeCodec.decode(answer) });
+        const place = { endpoint, slot: freezeCodec.decode(answer) };
+        onFrozen?.(group, place);
+        resolve(place);
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         const isFirst = !reasons.has(endpoint);

@@ -22,7 +22,14 @@ import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { applyAlone, createApplyTest } from "./apply-alone.ts";
 import { AttemptCalls } from "./attempt-calls.ts";
-import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
+import {
+  FREEZE_TOPIC,
+  freezeCodec,
+  freezeReplica,
+  refusingUnpaused,
+  RENEW_TOPIC,
+  renewalCodec,
+} from "./backup-images.ts";
 import { CleanUp, type CleanUpContext } from "./clean-up.ts";
 import { type Commit, Driver, type Submit } from "./driver.ts";
 import { type HoldingReplica, holdingResolves } from "./held-resolves.ts";
@@ -99,11 +106,17 @@ export class NodeTransactions implements NodePart {
   }
 
   get topics(): Readonly<Record<string, AnswerTopic>> {
+    const replicaOf = (group: number): Replica | undefined =>
+      (group === MAIN_GROUP ? this.#context.mainReplica() : this.#cleanUps.get(group)?.replica) ?? undefined;
     return {
-      [FREEZE_TOPIC]: (content) => {
+      [FREEZE_TOPIC]: (content, holder) => {
         const group = decodeContent(freezeCodec, content);
-        const replica = group === MAIN_GROUP ? this.#context.mainReplica() : this.#cleanUps.get(group)?.replica;
-        return freezeReplica(replica ?? undefined, group);
+        return freezeReplica(replicaOf(group), group, holder);
+      },
+      [RENEW_TOPIC]: (content, holder) => {
+        for (const [group, slot] of decodeContent(renewalCodec, content))
+          replicaOf(group)?.renewSnapshot!(slot, holder);
+        return new Uint8Array(0);
       },
     };
   }

@@ -32,6 +32,11 @@ export function diskFull(path: string, bytes: number, cause: unknown = null): Qu
   );
 }
 
+export function overBudget(path: string, budgetBytes: number): QuorateError {
+  const message = `${path} does not fit into the node's disk budget of ${budgetBytes} bytes. "quorate status" says how much is missing`;
+  return new QuorateError("DISK_FULL", "not-applied", message, { path, budgetBytes });
+}
+
 /**
  * Returns the error for bytes that the disk cannot read any more. Callers treat them like bytes
  * with a wrong checksum.

@@ -1,4 +1,5 @@
 import type { Disk, DiskFile, Done } from "./disk.ts";
+import { overBudget } from "./disk-errors.ts";
 import { runInOrder } from "./in-turn.ts";
 
 /** The free space plus the metered files lies between these. They differ if files have changed during the measurement. */
@@ -9,7 +10,7 @@ export interface Capacity {
 
 /**
  * A disk that knows the sizes of the files in some folders, so that a node can tell its own use from that of others.
- * A budget bounds the capacity and the free space that it reports. It fails no write.
+ * A budget bounds the capacity and the free space that it reports. Once it is enforced, the disk acts like one of that size.
  */
 export class MeteredDisk implements Disk {
   readonly readNow: Disk["readNow"];
@@ -29,6 +30,7 @@ export class MeteredDisk implements Disk {
   /** The extremes of the true sum since the measurement began. */
   #bytesMin = 0;
   #bytesMax = 0;
+  #enforcesBudget = false;
 
   constructor(disk: Disk, folders: readonly string[], budgetBytes: number = Infinity) {
     this.#disk = disk;
@@ -41,6 +43,22 @@ export class MeteredDisk implements Disk {
   /** The size of the metered files. It may lack those of an earlier process until `measureCapacity` has run. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** From now on, a write that would take the files beyond the budget fails with `DISK_FULL`. A start is not held to that. */
+  enforceBudget(): void {
+    this.#enforcesBudget = true;
+  }
+
+  /** Files that exceed a lowered budget may still grow, because only a checkpoint makes them smaller. */
+  #wouldExceedBudget(addedBytes: number): boolean {
+    if (!this.#enforcesBudget || addedBytes <= 0 || this.#bytes > this.#budgetBytes) return false;
+    return this.#bytes + this.#growingBytes + addedBytes > this.#budgetBytes;
+  }
+
+  /** Listing a folder only makes `done` run in a later turn, as after any other operation. */
+  #refuse<T>(path: string, done: Done<T>): void {
+    this.#disk.list(this.#folders[0]!, () => done(overBudget(path, this.#budgetBytes), undefined as never));
   }
 
   /** One measurement runs at a time. `done` may run at once, and gets Infinity if nothing is known to bound the capacity. */
@@ -93,6 +111,7 @@ export class MeteredDisk implements Disk {
 
   create(path: string, bytes: number, fill: Parameters<Disk["create"]>[2], done: Done<DiskFile>): void {
     if (!this.#isMetered(path)) return this.#disk.create(path, bytes, fill, done);
+    if (this.#wouldExceedBudget(bytes)) return this.#refuse(path, done);
     const size: MeteredSize = { bytes: 0, isGone: false };
     const end = this.#resize(size, bytes);
     this.#disk.create(path, bytes, fill, (error, file) => {
@@ -156,6 +175,7 @@ export class MeteredDisk implements Disk {
       },
       write: (position, parts, done) => {
         const end = parts.reduce((at, { length }) => at + length, position);
+        if (this.#wouldExceedBudget(end - file.bytes)) return this.#refuse(file.path, done);
         file.write(position, parts, resizing(Math.max(file.bytes, end), done));
       },
       truncate: (bytes, done) => file.truncate(bytes, resizing(bytes, done)),

@@ -261,7 +261,7 @@ class RunningHost implements Host {
       end: (error) => this.#fail(error),
     }));
     // It names no timeline, so that no peer adopts it, or stops because of it.
-    const announcement = createAnnouncement(this.#pendingGroups.machines, limits, walLimits, false, false);
+    const announcement = createAnnouncement(this.#pendingGroups.machines, limits, walLimits);
     const sender = { ...this.#sender(), incarnation: identity.incarnation, unitAtStart };
     transport.announce(sender, { ...announcement, clusterId: clusterIdOf(identity) });
     transport.open(

@@ -43,6 +43,7 @@ import type {
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { closed, noLeader, refusalAfter, requestRefused } from "../errors.ts";
+import type { LeaseHolder } from "../store/backup-pins.ts";
 import type { GroupStore } from "../store/group-store.ts";
 import type { FaultMessage } from "../transport/fault-messages.ts";
 import type { DigestReport, LeaderClaim, SnapshotChunk } from "../transport/transport.ts";
@@ -215,32 +216,37 @@ export class GroupReplica implements Replica {
     wake();
   }
 
-  snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>): void {
+  snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>, holder?: LeaseHolder): void {
     const { callbacks, clock, wake } = this.#context;
     if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
     const holding: Done<SnapshotChunk> = (error, chunk) => {
       if (error === null && this.#failure === null && position + chunk.bytes.length < chunk.bytesTotal)
-        this.store.backups.pinForNextPart(chunk.slot);
+        this.store.backups.holdForNextPart(chunk.slot, holder);
       done(error, chunk);
     };
-    if (slot > 0) return this.#readSnapshot(slot, position, holding);
+    if (slot > 0) return this.#readSnapshot(slot, position, holding, holder);
     this.#parts.snapshotRequests.add(minRevision, position, clock.nowMs(), holding);
     wake();
   }
 
-  #readSnapshot(slot: number, position: number, done: Done<SnapshotChunk>): void {
+  #readSnapshot(slot: number, position: number, done: Done<SnapshotChunk>, holder?: LeaseHolder): void {
     const { backups } = this.store;
     backups.whenSettled(slot, () =>
       this.#parts.snapshotRequests.read(slot, position, (error, chunk) => {
-        if (error === null && position + chunk.bytes.length >= chunk.bytesTotal) backups.release(slot);
+        if (error === null && position + chunk.bytes.length >= chunk.bytesTotal) backups.release(slot, holder);
         done(error, chunk);
       }),
     );
   }
 
-  freeze(done: Done<number>): void {
+  renewSnapshot(slot: number, holder?: LeaseHolder): void {
+    if (this.#failure === null) this.store.backups.renew(slot, holder);
+  }
+
+  freeze(done: Done<number>, holder?: LeaseHolder): void {
     const { callbacks, group, wake } = this.#context;
     const slot = this.#refusal === null ? this.#parts.checkpoints.freeze() : null;
+    if (slot !== null) this.store.backups.holdFrozen(slot, holder);
     if (slot !== null) callbacks.add(done, null, slot);
     else
       callbacks.refuse(

@@ -10,6 +10,7 @@ import type {
   SyncMark,
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
+import type { LeaseHolder } from "../store/backup-pins.ts";
 import type { SnapshotChunk } from "../transport/transport.ts";
 import type { PendingUpgrade } from "./apply/upgrades.ts";
 
@@ -152,15 +153,20 @@ export interface Replica {
    * If `slot` is 0, reads the newest snapshot that includes `minRevision`, and takes a checkpoint
    * if there is none. To read more of the same snapshot, pass its slot.
    *
+   * The snapshot is kept for the next read: for a minute, until some seconds after the connection
+   * of `holder` has ended, or until the disk needs the space, whichever comes first.
+   *
    * Errors: `TOO_STALE` if the revision was not applied in time; `COMPACTED` if the snapshot of
    * `slot` was deleted; `DISK_FULL` if there was no space for a checkpoint.
    */
-  snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>): void;
+  snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>, holder?: LeaseHolder): void;
   /**
-   * Freezes the present state, and returns the slot at which `snapshot` reads it. It is kept for up to an
-   * hour, until its last part was read. Errors: `TOO_STALE` if no state can be frozen now.
+   * Freezes the present state, and returns the slot at which `snapshot` reads it. It is kept as after a
+   * read, but for up to an hour. Errors: `TOO_STALE` if no state can be frozen now.
    */
-  freeze?(done: Done<number>): void;
+  freeze?(done: Done<number>, holder?: LeaseHolder): void;
+  /** Keeps the snapshot of `slot` for the next 15 seconds, and no longer unless this is repeated. */
+  renewSnapshot?(slot: number, holder?: LeaseHolder): void;
   /** Whether too few voters have disk space, so that the group takes no more data. */
   lacksSpace?(): boolean;
   /** Whether too few voters have any disk margin left, so that the group also refuses locks. */

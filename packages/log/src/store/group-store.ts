@@ -354,7 +354,7 @@ export class GroupStore {
 
   /** Reads a part of the files of a snapshot for a peer that mends its own. The next parts may follow. */
   lend(slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void {
-    this.backups.pinForNextPart(slot);
+    this.backups.holdForNextPart(slot);
     this.#node.snapshots.readBytes(this.#group, slot, position, bytesMax, done);
   }
 

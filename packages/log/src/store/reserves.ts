@@ -13,6 +13,7 @@ const SHRINK_FACTOR = 3 / 4;
 export interface SnapshotSpace {
   readonly isTight: boolean;
   readonly checkpointsFit: boolean;
+  readonly leasedBytesMax: number;
   /** How large a snapshot may become beside others of these sizes. */
   snapshotBytesMax(otherBytes: readonly number[]): number;
   /** False for the snapshot of a group that is new here, and would overdraw the disk. */
@@ -22,6 +23,7 @@ export interface SnapshotSpace {
 export const UNMEASURED_SPACE: SnapshotSpace = {
   isTight: false,
   checkpointsFit: false,
+  leasedBytesMax: Infinity,
   snapshotBytesMax: () => Infinity,
   admits: () => true,
 };

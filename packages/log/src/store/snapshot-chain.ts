@@ -7,6 +7,9 @@ import { previousSlotOf, type SnapshotFile } from "../format/read-snapshot.ts";
 /** Why the files of a snapshot must stay. */
 export type PinPurpose = "state" | "restore" | "transfer" | "backup" | "merge" | "check";
 
+/** These pins serve other processes, which may take any time. So they are leases, and give way to a shortage. */
+const LEASES: readonly PinPurpose[] = ["transfer", "backup"];
+
 /** Keeps the files of a snapshot on disk, although newer ones replace it. */
 export interface Pin {
   /** May be called again. The files go within a second. */
@@ -20,7 +23,7 @@ export class Snapshot {
   /** Newest first. */
   readonly files: readonly SnapshotFile[];
   readonly bytes: number;
-  /** Whether its file has other bytes by now, so that a failed read shows no damage. */
+  /** Whether its file has other bytes by now, or is gone, so that a failed read shows no damage. */
   isReplaced = false;
   #pins = new Map<Pin, PinPurpose>();
 
@@ -65,6 +68,22 @@ export class Snapshot {
   /** The purposes of its own pins. Those of a newer snapshot that builds on it keep its file too. */
   get pinnedFor(): readonly PinPurpose[] {
     return [...this.#pins.values()];
+  }
+
+  /** Whether this node itself reads its files. */
+  get isInUse(): boolean {
+    return this.pinnedFor.some((purpose) => !LEASES.includes(purpose));
+  }
+
+  get isLeased(): boolean {
+    return this.pinnedFor.some((purpose) => LEASES.includes(purpose));
+  }
+
+  /** Ends its leases. The reads in progress find it gone. */
+  revoke(): void {
+    must(!this.isInUse, "only leases are revoked");
+    this.#pins.clear();
+    this.isReplaced = true;
   }
 
   pin(purpose: PinPurpose): Pin {

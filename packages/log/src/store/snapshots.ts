@@ -22,6 +22,9 @@ import { readCompleteFile, readOpenFile, reserveNeeded, writeSnapshotFile } from
 import { groupOfFile, parseReserveName, type SnapshotReserve } from "./snapshot-reserve.ts";
 import { WritePace } from "./write-pace.ts";
 
+/** A reader learns within seconds why its snapshot is gone, so few slots must be remembered. */
+const REVOKED_SLOTS_MAX = 8;
+
 /** Options of {@link openSnapshots}. */
 export interface SnapshotsOptions {
   readonly disk: Disk;
@@ -136,6 +139,9 @@ export function openSnapshots(options: SnapshotsOptions, done: Done<Snapshots>):
 /**
  * The folder with the snapshots of all groups. Each group keeps its newest snapshot, older ones while they are pinned,
  * and the files on which these build.
+ *
+ * An older snapshot that is only leased, to a backup or a peer, stays while the disk can spare its space. Beyond that, it
+ * takes the place of the reserve, until the next snapshot or the log needs the space (rule 65).
  */
 export class Snapshots {
   /** The damage that was found. Its file is kept until an intact snapshot covers more slots. */
@@ -156,6 +162,9 @@ export class Snapshots {
   readonly #shortages = new Map<number, number>();
   /** By group: the last snapshot that a peer has offered, if it was too large. */
   readonly #refused = new Map<number, OfferedSnapshot>();
+
+  /** By group: the slots of the last snapshots whose leases were revoked. */
+  readonly #revoked = new Map<number, readonly number[]>();
 
   constructor(options: SnapshotsOptions) {
     this.#options = options;
@@ -193,7 +202,12 @@ export class Snapshots {
     return bytes;
   }
 
-  /** Whether a backup or a transfer keeps files that a newer snapshot has replaced. */
+  /** Whether a backup or a peer reads any snapshot. */
+  get hasLeases(): boolean {
+    return [...this.#snapshots.values()].some((all) => all.some(({ isLeased }) => isLeased));
+  }
+
+  /** Whether a pin keeps files that a newer snapshot has replaced. */
   get hasOlderFiles(): boolean {
     return [...this.#snapshots.values()].some((all) => all.length > (all.at(-1)?.files.length ?? 0));
   }
@@ -271,7 +285,7 @@ export class Snapshots {
       return this.#later(() => end(isSaved ? null : sameSlot(group, slot)));
     }
     this.#claimedPaths.add(path);
-    this.#writeFile(head, image, (error, snapshot) => {
+    const onWritten: Done<Snapshot> = (error, snapshot) => {
       this.#claimedPaths.delete(path);
       if (error !== null) return end(error);
       const { previous } = snapshot;
@@ -285,13 +299,58 @@ export class Snapshots {
       this.#add(snapshot);
       image.rows?.onSaved(snapshot);
       this.#cleanUpAfter(snapshot, end);
+    };
+    // The state may let go of its files while the space is freed.
+    const pin = image.rows?.base?.pin("merge");
+    this.#makeSpace(() => {
+      this.#writeFile(head, image, onWritten);
+      pin?.release();
+    });
+  }
+
+  /** Must be called before a new file takes its space. `done` may run at once. */
+  #makeSpace(done: () => void): void {
+    if (this.#leasesTakeTooMuch) this.revokeLeases(done);
+    else done();
+  }
+
+  get #leasesTakeTooMuch(): boolean {
+    const bytes = this.#listDispensable().reduce((sum, { files }) => sum + files[0]!.bytes, 0);
+    return bytes > (this.#shortages.size > 0 ? 0 : this.space.leasedBytesMax);
+  }
+
+  /** Removes the older snapshots that only backups and peers read. `done` may run at once. */
+  revokeLeases(done: () => void): void {
+    const dispensable = this.#listDispensable();
+    if (dispensable.length === 0) return done();
+    for (const snapshot of dispensable) {
+      const { group, slot } = snapshot.head;
+      const before = this.#revoked.get(group) ?? [];
+      if (snapshot.isLeased) this.#revoked.set(group, [...before, slot].slice(-REVOKED_SLOTS_MAX));
+      snapshot.revoke();
+    }
+    this.removeOlder(done);
+  }
+
+  wasRevoked(group: number, slot: number): boolean {
+    return this.#revoked.get(group)?.includes(slot) === true;
+  }
+
+  /** The older snapshots whose own files this node does not need. */
+  #listDispensable(): readonly Snapshot[] {
+    return [...this.#snapshots.values()].flatMap((all) => {
+      const newest = all.at(-1);
+      if (all.length <= (newest?.files.length ?? 0)) return [];
+      const needed = new Set(all.flatMap((one) => (one === newest || one.isInUse ? one.chain : [])));
+      return all.filter((one) => !needed.has(one));
     });
   }
 
   #cleanUpAfter(saved: Snapshot, done: () => void): void {
     this.removeOlder(() => {
       // Another group's checkpoint waits for the space.
-      if (this.#shortages.size > 0 && this.space.checkpointsFit) done();
+      const isAwaited = this.#shortages.size > 0 && this.space.checkpointsFit;
+      if (isAwaited || this.#leasesTakeTooMuch) done();
       else this.#reserves.renew(saved, this.#listNewest, () => done());
     });
   }
@@ -319,6 +378,7 @@ export class Snapshots {
     };
     runReads(chooseGuesses(mend, cluster), read, (guessError, choices) => {
       if (guessError !== null) return end(guessError);
+      if (this.#shortages.has(group)) this.revokeLeases(() => undefined);
       const loan = this.#reserves.borrow(group, this.#shortages.has(group) || this.space.isTight);
       const writes = writeMended(mend, choices, cluster, limits.chunkBytes);
       const content = { group, writes, read, release: (): void => undefined };
@@ -469,11 +529,15 @@ export class Snapshots {
       return this.#later(() => done(reserveNeeded(path), undefined as never));
     }
     this.#refused.delete(group);
-    const loan = this.#reserves.borrow(group, lacksSpace && this.newest(group)?.hasRows === true);
-    loan.reserve.createFile(path, group, (error, file) => {
-      loan.end();
-      done(error, file);
-    });
+    const create = (): void => {
+      const loan = this.#reserves.borrow(group, lacksSpace && this.newest(group)?.hasRows === true);
+      loan.reserve.createFile(path, group, (error, file) => {
+        loan.end();
+        done(error, file);
+      });
+    };
+    if (lacksSpace) this.revokeLeases(create);
+    else this.#makeSpace(create);
   }
 
   /**
@@ -519,6 +583,7 @@ export class Snapshots {
     this.#snapshots.delete(group);
     this.reserve.forget(group);
     this.#refused.delete(group);
+    this.#revoked.delete(group);
     this.#shortages.delete(group);
     this.#options.disk.list(SNAPSHOT_FOLDER, (error, names) => {
       if (error !== null) return done(error, undefined);
@@ -562,7 +627,7 @@ export class Snapshots {
       // If the group has left meanwhile, its files are gone.
       if (error !== null && (this.latest(group)?.slot ?? 0) > slot) {
         if (snapshot.hasRows) this.#damaged.add(path);
-        else this.#add(snapshot);
+        else this.#add(new Snapshot(snapshot.files[0]!, null));
       }
       done();
     };

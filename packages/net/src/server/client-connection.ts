@@ -60,6 +60,8 @@ export class ClientConnection {
   readonly #fences = new RefusalFences();
   /** Whether a snapshot chunk is being made or read for this client. */
   #isSendingSnapshot = false;
+  /** Leases outlive the connection for a moment, and must not keep its buffers alive. */
+  readonly #holder = { isConnected: true };
   #hasReceivedHello = false;
   /** The node addresses that were last sent to this client. */
   #sentEndpoints: readonly (readonly [node: number, endpoint: string])[] = [];
@@ -279,9 +281,14 @@ export class ClientConnection {
     if (sizeError !== null) return answer(sizeError, EMPTY_REPLY.bytes);
     if (!this.#hasRoom(content.length)) return answer(this.#createOverloadError("requests"), EMPTY_REPLY.bytes);
     this.#addInFlight(id, content.length);
-    this.#port.answerNodeRequest(topic, content, (error, bytes) => {
-      if (this.#finishRequest(id)) answer(error, bytes);
-    });
+    this.#port.answerNodeRequest(
+      topic,
+      content,
+      (error, bytes) => {
+        if (this.#finishRequest(id)) answer(error, bytes);
+      },
+      this.#holder,
+    );
   }
 
   #handleRequest(frame: RequestFrame): void {
@@ -431,12 +438,18 @@ export class ClientConnection {
     }
     this.#isSendingSnapshot = true;
     this.#inFlight.set(id, 0);
-    replica.snapshot(slot, position, minRevision, (error, chunk) => {
-      this.#isSendingSnapshot = false;
-      if (!this.#finishRequest(id)) return;
-      if (error !== null) return this.#refuse(frame, error);
-      this.#writer.write({ ...chunk, kind: "snapshot", id });
-    });
+    replica.snapshot(
+      slot,
+      position,
+      minRevision,
+      (error, chunk) => {
+        this.#isSendingSnapshot = false;
+        if (!this.#finishRequest(id)) return;
+        if (error !== null) return this.#refuse(frame, error);
+        this.#writer.write({ ...chunk, kind: "snapshot", id });
+      },
+      this.#holder,
+    );
   }
 
   #refuse(frame: RequestFrame, error: QuorateError): void {
@@ -451,6 +464,7 @@ export class ClientConnection {
   #end(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#holder.isConnected = false;
     this.#writer.close();
     this.#inFlight.clear();
     this.#cancelled.clear();

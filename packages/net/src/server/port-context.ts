@@ -1,6 +1,6 @@
 import type { Clock, QuorateError, RequestId } from "@quorate/base";
 import type { ClientFrame, MemberChange, Route, ServerFrame, StatusFields } from "@quorate/client";
-import type { Done, SnapshotChunk } from "@quorate/log";
+import type { Done, LeaseHolder, SnapshotChunk } from "@quorate/log";
 import type { ReadLevel, Reply, Watcher } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { OwnIdentity } from "../handshake.ts";
@@ -13,7 +13,7 @@ export interface ServedReplica {
   submit(request: RequestId, releasedTo: number, machine: string, command: Uint8Array, done: Done<Reply>): void;
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void;
   watch(minRevision: number, machine: string, request: Uint8Array, wake: () => void, done: Done<ServedWatcher>): void;
-  snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>): void;
+  snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>, holder?: LeaseHolder): void;
   activate(force: boolean, done: Done): void;
   /**
    * `revision`: the number of the last change that the replica has applied. `leader`: the node that
@@ -37,7 +37,12 @@ export interface ServedWatcher extends Watcher<Uint8Array> {
 }
 
 /** Answers a request to the node itself. See `NodeRequestFrame`. */
-export type AnswerNodeRequest = (topic: string, content: Uint8Array, done: Done<Uint8Array>) => void;
+export type AnswerNodeRequest = (
+  topic: string,
+  content: Uint8Array,
+  done: Done<Uint8Array>,
+  holder?: LeaseHolder,
+) => void;
 
 /** The parts of a client port that all its connections use. */
 export interface PortContext {

@@ -1,6 +1,6 @@
 import { type Clock, type Code, Knob, QuorateError, type RequestId } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, Link, ResponseHandler, Route, ServerFrame } from "@quorate/client";
-import type { Done, SnapshotChunk } from "@quorate/log";
+import type { Done, LeaseHolder, SnapshotChunk } from "@quorate/log";
 import { isUrgent, Reader, type ReadLevel, type Reply } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { NodeLink } from "./node-link.ts";
@@ -107,8 +107,8 @@ export class RoutedReplica implements ServedReplica {
     });
   }
 
-  snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>): void {
-    this.#replica.snapshot(slot, position, minRevision, done);
+  snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>, holder?: LeaseHolder): void {
+    this.#replica.snapshot(slot, position, minRevision, done, holder);
   }
 
   activate(force: boolean, done: Done): void {

@@ -9,6 +9,7 @@ import {
   type FrozenGroup,
   hasEffects,
   queryGroup,
+  SnapshotLeases,
 } from "@quorate/cluster";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { endpointOf, type Quorate } from "@quorate/sdk";
@@ -51,8 +52,10 @@ export async function downloadCluster<T>(
   for (;;) {
     const survey = await surveyCluster(quorate, clock, timeoutMs, history);
     if (history.failures.size > 0 && !allowPartial) throw await explainFailures(quorate, history.failures, timeoutMs);
+    const leases = new SnapshotLeases(quorate, clock);
     try {
-      return await write(await planDownloads(quorate, clock, options, createId(), survey, history));
+      const planned = planDownloads(quorate, clock, options, { id: createId(), leases }, survey, history);
+      return await planned.then(write).finally(() => leases.close());
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (!history.needsPause && error.reason === "needs-pause") history.needsPause = true;
@@ -145,7 +148,7 @@ async function planDownloads(
   quorate: Quorate,
   clock: Clock,
   options: SaveSnapshotOptions,
-  id: string,
+  { id, leases }: { readonly id: string; readonly leases: SnapshotLeases },
   { revision, catalog, keyedGroups, sources }: Survey,
   history: History,
 ): Promise<readonly WriteSnapshot[]> {
@@ -154,7 +157,7 @@ async function planDownloads(
   const savedGroups = keyedGroups.filter((group) => !failures.has(group));
   const missing = catalog === null ? [] : await describeMissing(quorate, catalog, savedGroups, failures, timeoutMs);
   const pausesMain = needsPause && (await hasEffects(quorate, MAIN_GROUP, { timeoutMs }));
-  const freezing = { clock, id, sources, timeoutMs, misses, pausesMain };
+  const freezing = { clock, id, sources, timeoutMs, misses, pausesMain, onFrozen: leases.add };
   const frozen = needsPause ? await freezeGroups(quorate, savedGroups, freezing) : [];
   const download = createDownload(quorate, clock, options, sources, timeoutMs);
   const save: Download = async (group, minRevision, writer) => {
@@ -162,6 +165,7 @@ async function planDownloads(
     if (place === undefined) return download(group, minRevision, writer);
     try {
       await downloadFrom(quorate, clock, place, { group, minRevision: 0, timeoutMs }, writer);
+      leases.remove(group);
       return await describeSource(quorate, clock, place.endpoint, timeoutMs);
     } catch (error) {
       history.avoided.add(place.endpoint);

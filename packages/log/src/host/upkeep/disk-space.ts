@@ -18,6 +18,10 @@ const MEASURE_MS = 1_000;
 /** No node uses up its slack faster than this. So the account of a large disk is rarely drawn up. */
 const SPENT_BYTES_PER_MS_MAX = 4 << 20;
 
+/** Once older files are gone, a write that they have made fail gets this long to succeed. */
+const RETRY_MS_MAX = 5_000;
+const NAMED_GROUPS_MAX = 5;
+
 /** What `DiskSpace` needs from the host. */
 interface DiskSpaceContext {
   /** See `HostOptions`. */
@@ -44,6 +48,10 @@ export class DiskSpace implements SnapshotSpace {
   #isMeasuring = false;
   #measuredMs = -Infinity;
   #outdatedMs = -Infinity;
+  /** Until when older files explain a failed write. */
+  #explainedUntilMs = -Infinity;
+  /** As of the last `rebalance`. */
+  #cause: "checkpoints" | "older-files" | "pinned-log" = "checkpoints";
   /** `Wal.bytes` and `Wal.bytesWritten` at the last measurement. */
   #logBytes = 0;
   #writtenBytes = 0;
@@ -54,6 +62,7 @@ export class DiskSpace implements SnapshotSpace {
     this.#account = balance(this.#factsOf([]));
     this.#capacityBytes = capacityBytes;
     context.snapshots.space = this;
+    context.meter.enforceBudget();
   }
 
   get account(): SpaceAccount {
@@ -94,7 +103,17 @@ export class DiskSpace implements SnapshotSpace {
   /** What `HostStatus` says while the disk is full. */
   get status(): DiskShortage {
     const { shortage, bytesToDelete, bytesToAdd } = this.#account;
-    return { ...shortage, bytesToDelete, bytesToAdd };
+    return { ...shortage, bytesToDelete, bytesToAdd, waitsFor: this.#describeWait() };
+  }
+
+  #describeWait(): string {
+    const { wal, replicas } = this.#context;
+    if (this.#cause === "older-files") return "the removal of snapshot files that newer ones have replaced";
+    const pinning = wal.findPinningGroups().map(({ group }) => group);
+    if (this.#cause === "pinned-log")
+      return `${nameGroups(pinning)} to apply the oldest entries of the log, which no checkpoint can free before`;
+    const writing = [...replicas().values()].filter((one) => one.checkpointingTo > 0).map(({ group }) => group);
+    return `a checkpoint of ${nameGroups(writing.length > 0 ? writing : pinning)}`;
   }
 
   /** Whether the log takes no entries, and this node's own checkpoints may never change that. */
@@ -116,6 +135,10 @@ export class DiskSpace implements SnapshotSpace {
 
   get checkpointsFit(): boolean {
     return this.#account.checkpointsFit;
+  }
+
+  get leasedBytesMax(): number {
+    return this.#account.leasedBytesMax;
   }
 
   snapshotBytesMax(otherBytes: readonly number[]): number {
@@ -173,18 +196,26 @@ export class DiskSpace implements SnapshotSpace {
     const isMeasured = this.#capacityBytes < Infinity;
     const groups = isMeasured ? Array.from(wal.groups, (log) => this.#spaceOf(log)) : [];
     const hasFailedCheckpoint = isMeasured && [...replicas().values()].some((one) => one.lacksCheckpointSpace);
+    const hasFailure = hasFailedCheckpoint || wal.hasFailedWrite;
+    if (hasFailure && snapshots.hasOlderFiles) {
+      this.#explainedUntilMs = nowMs + RETRY_MS_MAX;
+      snapshots.revokeLeases(() => undefined);
+    }
     const facts: SpaceFacts = {
       ...this.#factsOf(groups),
       hasFailedWrite: wal.hasFailedWrite,
       hasFailedCheckpoint,
-      hasOlderFiles: (hasFailedCheckpoint || wal.hasFailedWrite) && snapshots.hasOlderFiles,
+      hasOlderFiles: hasFailure && nowMs < this.#explainedUntilMs,
       isLogExhausted: wal.isExhausted,
     };
     let account = balance(facts);
     // A pinned log matters only in a shortage, and the test for it may visit all votes of a segment.
     const isShort = isMeasured && reaches(account.shortage, "full");
-    if (isShort && wal.isPinned((group) => this.#findCoverableSlot(group)))
+    this.#cause = facts.hasOlderFiles ? "older-files" : "checkpoints";
+    if (isShort && wal.isPinned((group) => this.#findCoverableSlot(group))) {
       account = balance({ ...facts, isLogPinned: true });
+      this.#cause = "pinned-log";
+    }
     this.#account = account;
     this.#outdatedMs = nowMs + (account.shortage.level === "none" ? account.slackBytes / SPENT_BYTES_PER_MS_MAX : 0);
     wal.allowGrowth(account.spareSegments > 0);
@@ -247,6 +278,12 @@ export class DiskSpace implements SnapshotSpace {
     if (canShorten) return { ...sizes, dataBytes, historyBytes };
     return { ...sizes, dataBytes: Math.min(savedBytes, dataBytes + historyBytes), historyBytes: 0 };
   }
+}
+
+function nameGroups(groups: readonly number[]): string {
+  if (groups.length === 0) return "its groups";
+  const rest = groups.length > NAMED_GROUPS_MAX ? ` and ${groups.length - NAMED_GROUPS_MAX} more` : "";
+  return `${groups.length === 1 ? "group" : "groups"} ${groups.slice(0, NAMED_GROUPS_MAX).join(", ")}${rest}`;
 }
 
 /** The node's own writes blur a measurement, but must not look like those of another program. The first is cautious. */

@@ -31,6 +31,8 @@ const DEAD_BYTES_MIN = 4096;
 /** With less to gain, renewals of sessions could use up the slack after each checkpoint, and writes would wait for ever. */
 const REGAINED_MARGIN_SHARE_MIN = 1 / 16;
 const STRAINED_MARGIN_SHARE = 3 / 4;
+/** Leases that take less are not worth a failed backup. */
+const LEASED_MARGIN_SHARE = 1 / 16;
 /** The histories that even a full disk keeps. */
 const HISTORY_MARGIN_SHARE = 1 / 8;
 
@@ -63,7 +65,7 @@ export interface SpaceFacts {
   readonly hasFailedWrite: boolean;
   /** Whether the last two checkpoints of any group have found no space. */
   readonly hasFailedCheckpoint: boolean;
-  /** See `Snapshots.hasOlderFiles`. They count as capacity, so writes and checkpoints may fail until their pins end. */
+  /** See `Snapshots.hasOlderFiles`. They count as capacity, so writes and checkpoints may fail until they are gone. */
   readonly hasOlderFiles: boolean;
   /** See `Wal.isExhausted`. */
   readonly isLogExhausted: boolean;
@@ -80,6 +82,8 @@ export interface SpaceAccount {
   readonly spareSegments: number;
   /** How many checkpoints of the largest group fit beside the reserves. */
   readonly spareSnapshots: number;
+  /** How much the older snapshots that backups and peers read may take beside the reserves. */
+  readonly leasedBytesMax: number;
   /** What checkpoints must regain now; 0 while they can wait. */
   readonly bytesToRegain: number;
   readonly historyBytesMax: number;
@@ -139,6 +143,7 @@ export function balance(facts: SpaceFacts): SpaceAccount {
     // The entries in a segment also add to the next snapshots.
     spareSegments: Math.max(0, Math.floor(slackBytes / segmentBytes) - (OPEN_SEGMENTS - 1)),
     spareSnapshots: isBlocked || slackBytes < 0 ? 0 : Math.floor(slackBytes / Math.max(1, next.largest)),
+    leasedBytesMax: isBlocked ? 0 : Math.max(0, slackBytes) + LEASED_MARGIN_SHARE * marginBytes,
     bytesToRegain: Math.max(worthwhileBytes, isPassing ? -slackBytes : 0),
     historyBytesMax: Math.max(historyBytesMin, isBlocked ? 0 : lastingBytes / COPIES),
     deadBytesMax,

@@ -173,10 +173,12 @@ export class Upkeep {
     this.#fullCheckpointMs = Infinity;
     if (!isUrgent && !space.isFull) return;
     const restMs = nodeStore.snapshots.totalBytes / FULL_CHECKPOINT_BYTES_PER_MS;
-    const pauseMs = Math.min(
-      FULL_CHECKPOINT_MS.max,
-      restMs + (isUrgent ? options.limits.tickMs : FULL_CHECKPOINT_MS.min),
-    );
+    // A checkpoint that is not expected to free anything must not make the backup of a full disk fail.
+    const routineMs =
+      !space.account.shortage.isPassing && nodeStore.snapshots.hasLeases
+        ? FULL_CHECKPOINT_MS.max
+        : FULL_CHECKPOINT_MS.min;
+    const pauseMs = Math.min(FULL_CHECKPOINT_MS.max, restMs + (isUrgent ? options.limits.tickMs : routineMs));
     const isDue = nowMs >= this.#lastFullCheckpointMs + pauseMs;
     if (isDue) this.#lastFullCheckpointMs = nowMs;
     this.#fullCheckpointMs = this.#lastFullCheckpointMs + pauseMs;

@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done } from "../../disk/disk.ts";
-import { snapshotDamaged, snapshotGone, tooStale } from "../../errors.ts";
+import { snapshotDamaged, snapshotGone, snapshotRevoked, tooStale } from "../../errors.ts";
 import type { SnapshotChunk } from "../../transport/transport.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 
@@ -12,7 +12,10 @@ interface SnapshotRequest {
 }
 
 /** What `SnapshotRequests` needs from its replica. */
-type SnapshotRequestContext = Pick<ReplicaContext, "group" | "limits" | "callbacks" | "store" | "snapshotSender">;
+type SnapshotRequestContext = Pick<
+  ReplicaContext,
+  "group" | "node" | "limits" | "callbacks" | "store" | "snapshotSender"
+>;
 
 /**
  * Serves snapshots to clients. The first request of a client waits for a snapshot that includes the
@@ -38,10 +41,11 @@ export class SnapshotRequests {
 
   /** Reads part of the snapshot of `slot`, from byte `position` on. */
   read(slot: number, position: number, done: Done<SnapshotChunk>): void {
-    const { group, snapshotSender } = this.#context;
+    const { group, node, store, snapshotSender } = this.#context;
     snapshotSender.readPart(group, slot, position, (error, chunk) => {
       if (error === null && chunk !== null) done(null, chunk);
       else if (error?.code === "LOG_CORRUPT") done(snapshotDamaged(group, slot, error), undefined as never);
+      else if (store.backups.wasRevoked(slot)) done(snapshotRevoked(group, node, slot), undefined as never);
       else done(error ?? snapshotGone(group, slot), undefined as never);
     });
   }
