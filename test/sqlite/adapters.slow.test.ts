@@ -216,3 +216,77 @@ test("Drizzle's get reads one row, and only the option retry repeats a function"
   });
   assert.deepEqual(seen, [0, 1]);
 });
+
+const RULES = `CREATE TABLE counter (n INTEGER NOT NULL UNIQUE CHECK (n >= 0), id INTEGER PRIMARY KEY) STRICT; INSERT INTO counter VALUES (0, 1);
+  CREATE TABLE late (id REFERENCES counter DEFERRABLE INITIALLY DEFERRED); CREATE TABLE tags (name UNIQUE ON CONFLICT FAIL);
+  CREATE TRIGGER no_nine BEFORE INSERT ON counter WHEN new.n = 9 BEGIN SELECT RAISE(ABORT, 'no nine'); END`;
+
+for (const [name, { onReplica }] of Object.entries(ORMS)) {
+  test(`with ${name}, errors, blobs and the resolution FAIL are those of better-sqlite3`, NEEDS_SQLITE, async (t) => {
+    const [db, other] = (await startReplicas(t, RULES)).replicas;
+    const orm = onReplica(db);
+    for (const [kind, text] of Object.entries({
+      UNIQUE: "INSERT INTO counter VALUES (0, 2)",
+      PRIMARYKEY: "INSERT INTO counter VALUES (1, 1)",
+      NOTNULL: "INSERT INTO counter VALUES (NULL, 2)",
+      CHECK: "INSERT INTO counter VALUES (-1, 2)",
+      DATATYPE: "INSERT INTO counter VALUES ('text', 2)",
+      TRIGGER: "INSERT INTO counter VALUES (9, 2)",
+      FOREIGNKEY: "INSERT INTO late VALUES (2)",
+    })) {
+      const expected = { name: "SqliteError", code: `SQLITE_CONSTRAINT_${kind}`, outcome: "not-applied" };
+      await assert.rejects(orm.rows(text), expected);
+      await assert.rejects(
+        orm.transaction((tx) => tx.rows(text)),
+        expected,
+      );
+    }
+    assert.deepEqual(await orm.rows("SELECT x'6869'"), [[Buffer.from("hi")]]);
+    await assert.rejects(orm.rows("INSERT INTO tags VALUES ('a'), ('b'), ('a')"), { code: "SQLITE_CONSTRAINT_UNIQUE" });
+    assert.equal(await firstValue(other, "SELECT count(*) FROM tags"), 2);
+  });
+
+  test(`with ${name}, a write through db or an ignored pragma fails its transaction`, NEEDS_SQLITE, async (t) => {
+    const [db] = (await startReplicas(t, SCHEMA)).replicas;
+    const orm = onReplica(db);
+    await assert.rejects(
+      orm.transaction(() => db.run(ADD)),
+      { code: "BAD_OPTION", message: /Write through tx/u },
+    );
+    await orm.run("PRAGMA foreign_keys = OFF");
+    await assert.rejects(
+      orm.transaction((tx) => tx.run("PRAGMA foreign_keys = ON")),
+      (error) => /outside the transaction/u.test((error.cause ?? error).message),
+    );
+  });
+}
+
+test("foreign keys that a migration of Kysely turns on stay on", NEEDS_SQLITE, async (t) => {
+  const orm = ORMS.Kysely.onReplica((await startReplicas(t, FAMILY)).replicas[0]);
+  await orm.run("PRAGMA foreign_keys = OFF");
+  await orm.migrate("done", [["PRAGMA foreign_keys = ON"]]);
+  await orm.run("DELETE FROM parents");
+  assert.deepEqual(await orm.rows("SELECT * FROM children"), []);
+});
+
+test("a raw query of Drizzle runs once and in order, also if nobody awaits it", NEEDS_SQLITE, async (t) => {
+  const [db] = (await startReplicas(t, RULES)).replicas;
+  const orm = openDrizzle(db, drizzle);
+  const double = "UPDATE counter SET n = 2 * n";
+  const started = orm.run(ADD);
+  await db.run(double);
+  void orm.all(`${ADD} RETURNING n`);
+  assert.deepEqual(await orm.select().from(counter).all(), [{ n: 3 }]);
+  await assert.rejects(orm.batch([started, orm.run(double)]), { code: "BAD_OPTION", message: /already run/u });
+  await orm.batch([orm.run(ADD), orm.run(double)]);
+  await orm.transaction((tx) => tx.transaction(async (inner) => void inner.run(ADD)));
+  await assert.rejects(
+    orm.transaction(async (tx) => void [tx.run(ADD), tx.run("UPDATE counter SET n = -1")]),
+    (error) => error.name === "DrizzleError" && error.cause.code === "SQLITE_CONSTRAINT_CHECK",
+  );
+  await assert.rejects(
+    orm.transaction((tx) => void tx.run(ADD)),
+    { code: "BAD_OPTION" },
+  );
+  assert.equal(await firstValue(db, READ), 9);
+});

@@ -176,11 +176,9 @@ test("a large transaction that depends on page numbers is refused, and not repea
   await db.transaction(listing("name, sql"));
 });
 
-test("large writes through db from within a function keep their order", NEEDS_SQLITE, async (t) => {
+test("large writes that are not awaited keep their order", NEEDS_SQLITE, async (t) => {
   const [db] = (await startReplicas(t, SCHEMA, NODES)).replicas;
-  await db.transaction(() =>
-    Promise.all([db.run(INSERT, ["a", MB]), db.run(INSERT, ["b", MB]), db.run(INSERT, ["c", null])]),
-  );
+  await Promise.all([db.run(INSERT, ["a", MB]), db.run(INSERT, ["b", MB]), db.run(INSERT, ["c", null])]);
   assert.deepEqual((await db.read("SELECT name FROM files ORDER BY rowid")).arrays.flat(), ["a", "b", "c"]);
 });
 

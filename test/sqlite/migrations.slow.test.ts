@@ -68,7 +68,8 @@ test("the connection of a migration gives the results and the data of a plain fi
     const migrating = onConnection(db, async (connection) => {
       for (const [sql, isScript] of [["INSERT INTO notes VALUES ('first')", false], ...drawn]) {
         const outcome = await outcomeOf(connection, sql, isScript);
-        if (!outcome?.includes("is not known here")) assert.equal(outcome, await outcomeOf(onFile, sql, isScript), sql);
+        if (!/is not known here|= on has no effect/u.test(outcome ?? ""))
+          assert.equal(outcome, await outcomeOf(onFile, sql, isScript), sql);
       }
       throw crash;
     });
@@ -112,7 +113,7 @@ test("the habits of real migrations give the data of a plain file", NEEDS_SQLITE
     assert.deepEqual((await other.read(DATA)).arrays, file.prepare(DATA).all(), name);
     file.close();
   }
-  await db.exec(`PRAGMA foreign_keys = ON; ${REBUILD}; PRAGMA temp.user_version = 5`, { foreignKeys: false });
+  await db.exec(`${REBUILD}; PRAGMA foreign_keys = ON; PRAGMA temp.user_version = 5`, { foreignKeys: false });
   assert.equal(await firstValue(db, "SELECT count(*) FROM cards"), 2);
   assert.deepEqual((await db.run("PRAGMA temp.user_version")).arrays, [[0]]);
 });

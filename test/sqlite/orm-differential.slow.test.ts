@@ -57,6 +57,7 @@ class Generator {
       ["returning", `INSERT INTO owners (name, cents) VALUES (${this.below(20)}, 9) RETURNING *`],
       ["returning", "INSERT INTO items (owner) SELECT min(id) FROM owners RETURNING id"],
       ["change", `UPDATE owners SET cents = cents * 3 % 17 - 1 WHERE id <= ${id}`],
+      ["change", `UPDATE OR FAIL owners SET cents = cents - ${id}`],
       ["change", `DELETE FROM owners WHERE id % 7 = ${id}`],
     );
     return { kind, text: `${text} /* ${this.#count++} */` };

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import { StoreOperator } from "@quorate/sdk";
 import { sqlCommand } from "../../packages/sqlite/src/index.ts";
@@ -82,6 +83,7 @@ test(
   NEEDS_SQLITE,
   async (t) => {
     const [db, other] = (await startReplicas(t, BANK)).replicas;
+    const outside = AsyncLocalStorage.snapshot();
     let runs = 0;
     const seen = await db.transaction(async (tx) => {
       runs += 1;
@@ -89,7 +91,7 @@ test(
       assert.deepEqual([await notes(db), await notes(other)], [[], []]);
       assert.deepEqual((await db.replica.compare()).differing, []);
       await other.run(ADD);
-      await db.run("INSERT INTO accounts VALUES (7, 0)");
+      await outside(() => db.run("INSERT INTO accounts VALUES (7, 0)"));
       await tx.run("INSERT INTO notes (text) VALUES (last_insert_rowid())");
       return notes(tx);
     });
@@ -141,7 +143,7 @@ test("a function that reads or throws appends nothing, and never sees two states
     return [first, await balance(tx).catch(() => "caught")];
   });
   assert.deepEqual(pair, [1, 1]);
-  const once = db.transaction((tx) => deposit(tx, () => db.run(ADD)), { retry: false });
+  const once = db.transaction((tx) => deposit(tx, () => other.replica.call(sqlCommand([[ADD]]))), { retry: false });
   await assert.rejects(once, { ...REFUSED, detail: { sqliteCode: 517 } });
 });
 
@@ -261,7 +263,7 @@ test("each migration runs once and entirely, and keeps foreign keys whole", NEED
   assert.deepEqual(applied.flat().sort(), ["deposit", "rebuild"]);
   await assert.rejects(db.migrate([{ name: "next", up: `${ADD}; SELECT nothing_` }]), /"next" has failed/u);
   await assert.rejects(
-    db.migrate([{ name: "next", up: `${rebuild}; DELETE FROM accounts` }]),
+    db.migrate([{ name: "next", up: "PRAGMA foreign_keys = OFF; DELETE FROM accounts" }]),
     /from notes to accounts/u,
   );
   await assert.rejects(db.migrate([...list, ...list]), { code: "BAD_OPTION" });
@@ -326,19 +328,67 @@ test("the holder keeps its turn through a stall of all replicas", NEEDS_SQLITE, 
   assert.deepEqual([await db.transaction((tx) => deposit(tx, stall), { retry: false }), await waiting], [1, 2]);
 });
 
-test(
-  "a function that conflicts with its own write through db is refused, and not repeated",
-  NEEDS_SQLITE,
-  async (t) => {
-    const [db] = (await startReplicas(t, BANK)).replicas;
-    for (const helper of [() => db.run(ADD), () => db.transaction(deposit)])
-      await assert.rejects(
-        db.transaction((tx) => deposit(tx, helper)),
-        /Write through tx/u,
-      );
-    assert.equal(await balance(db), 2);
-  },
-);
+test("a write through db within its own transaction is refused, and other callers go on", NEEDS_SQLITE, async (t) => {
+  const {
+    replicas: [db],
+    world,
+  } = await startReplicas(t, BANK);
+  const mistake = { code: "BAD_OPTION", outcome: "not-applied", message: /Write through tx/u };
+  for (const helper of [
+    () => db.run(ADD),
+    () => db.run(NOTE, ["x".repeat(2 << 20)]),
+    () => db.exec(ADD),
+    () => db.transaction([[ADD]]),
+    () => db.transaction(deposit),
+    () => db.transaction(deposit, { retry: false }),
+    () => db.migrate([{ name: "inner", up: ADD }]),
+    () => db.replica.call(sqlCommand([[ADD]])),
+  ]) {
+    const up = (tx) => helper().then(() => deposit(tx));
+    await assert.rejects(db.transaction(up), mistake, String(helper));
+    await assert.rejects(db.transaction(up, { retry: false }), mistake, String(helper));
+    await assert.rejects(db.migrate([{ name: "outer", up }]), mistake, String(helper));
+  }
+  assert.equal(await balance(db), 0);
+
+  for (const retry of [true, false]) {
+    const unrelated = world.sleep(20).then(() => db.run(NOTE, [`unrelated ${retry}`]));
+    let outliving;
+    async function work(tx) {
+      assert.equal(await db.transaction(balance, { retry }), await balance(db), "a nested transaction may read");
+      await deposit(tx, () => world.sleep(50));
+      outliving = world.sleep(500).then(() => db.run(NOTE, [`outliving ${retry}`]));
+    }
+    await db.transaction(work, { retry });
+    await Promise.all([unrelated, outliving]);
+  }
+  assert.deepEqual([await balance(db), (await notes(db)).length], [2, 4]);
+});
+
+test("a statement that relies on an ignored PRAGMA foreign_keys = ON is refused", NEEDS_SQLITE, async (t) => {
+  const [db] = (await startReplicas(t, `${BANK}; INSERT INTO notes VALUES ('a', 1)`)).replicas;
+  const [on, off] = ["PRAGMA foreign_keys = ON", "PRAGMA foreign_keys = OFF"];
+  // It leaves no orphan, but gives the note to another account.
+  const replace = "DELETE FROM main.accounts; INSERT INTO accounts VALUES (1, 5)";
+  const [remove, withoutKeys] = ["DELETE FROM accounts", { foreignKeys: false }];
+  const migrate = (up) => db.migrate([{ name: up, up }]);
+  for (const call of [
+    () => db.exec(`${on}; ${remove}`, withoutKeys),
+    () => db.exec("pragma main.'foreign_keys' == 0x1; DROP TABLE accounts", withoutKeys),
+    () => db.transaction([[on], [remove]], withoutKeys),
+    async () => sqlCommand([[on], [remove]], withoutKeys),
+    () => db.transaction((tx) => tx.run(on).then(() => tx.run(remove)), withoutKeys),
+    () => migrate(`${off}; ${on}; ${replace}`),
+    () => migrate(`${off}; ${on}; REPLACE INTO "Accounts" VALUES (1, 5)`),
+    () => migrate(`COMMIT; ${off}; BEGIN; ${on}; COMMIT; ${replace}`),
+  ])
+    await assert.rejects(call, { code: "REFUSED", message: /foreign_keys = ON has no effect/u }, String(call));
+  await db.exec(`${off}; ${ADD}; ${on}; SELECT 1`, withoutKeys);
+  await migrate(`${off}; ${on}; ${ADD}`);
+  assert.deepEqual([await balance(db), await notes(db)], [2, ["a"]]);
+  await migrate(`${off}; COMMIT; ${on}; BEGIN; ${replace}`);
+  assert.deepEqual(await notes(db), []);
+});
 
 test("an appended command that fails is reported, and outlasts the replicas in the status", NEEDS_SQLITE, async (t) => {
   const { replicas, warnings } = await startReplicas(t, BANK);

@@ -143,21 +143,6 @@ test(
   },
 );
 
-test("writes through db from contending functions happen once, and borrowers take turns", NEEDS_SQLITE, async (t) => {
-  const { replicas, world } = await startReplicas(t, SCHEMA);
-  const audited = (db) => db.transaction((tx) => tx.run(NOTE, ["order"]).then(() => db.run(AUDIT)));
-  await Promise.all([...replicas, ...replicas].map(audited));
-  const [db] = replicas;
-  assert.equal(await firstValue(db, "SELECT count(*) FROM audit"), 6);
-  let borrowers;
-  await db.transaction(async (tx) => {
-    await tx.run(AUDIT);
-    borrowers = [noteLocked(db, 1, () => world.sleep(50)), db.run(NOTE, [2]), noteLocked(db, 3)];
-  });
-  await Promise.all(borrowers);
-  assert.deepEqual((await notes(db)).slice(6), [1, 2, 3]);
-});
-
 test(
   "a migration that hangs is reported, and has an unknown outcome once it has committed",
   NEEDS_SQLITE,

@@ -120,7 +120,7 @@ export async function replicateSqlite(
   const db: SqliteDatabase = {
     ...argument.withCheckedArguments("db", methods, METHOD_ARGUMENTS, ["readLocal"]),
     transaction: transaction as SqliteDatabase["transaction"],
-    replica,
+    replica: coordinator.replica,
     [Symbol.asyncDispose]: () => coordinator.close(),
   };
   return db;

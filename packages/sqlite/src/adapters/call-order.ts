@@ -14,6 +14,7 @@ export class CallOrder {
   readonly #reads = new Set<PendingRead>();
   #sequence = 0;
   #writeCount = 0;
+  #lastWrite = 0;
   #writesEnded: Promise<unknown> = Promise.resolve();
 
   /** The writes and transactions that have not ended. */
@@ -24,17 +25,18 @@ export class CallOrder {
   /**
    * @param start - begins the write. If reads are waiting, it gets a function that runs them, and must call it just before
    * the write takes effect. The replica has then reached an entry that is newer than those reads, so they can skip their
-   * barriers.
+   * barriers. `isLast` tells whether no later write has been called.
    */
-  async write<T>(start: (runEarlierReads: (() => void) | undefined) => Promise<T>): Promise<T> {
+  async write<T>(start: (runEarlierReads: (() => void) | undefined, isLast: () => boolean) => Promise<T>): Promise<T> {
     const sequence = this.#sequence++;
+    this.#lastWrite = sequence;
     const runEarlierReads = (): void => {
       for (const read of this.#reads) {
         if (read.sequence > sequence) return;
         read.run();
       }
     };
-    const written = start(this.#reads.size === 0 ? undefined : runEarlierReads);
+    const written = start(this.#reads.size === 0 ? undefined : runEarlierReads, () => this.#lastWrite === sequence);
     this.#writesEnded = Promise.allSettled([this.#writesEnded, written]).then(() => undefined);
     this.#writeCount += 1;
     try {

@@ -2,19 +2,28 @@
  * Emulates one connection to a SQLite file for the ORMs of a replica. It keeps their calls in order, and the connection's state.
  *
  * Replicas begin each command with a new connection. So this one carries `foreign_keys` and the last rowid of results from
- * call to call, and refuses the SQL that would need more.
+ * call to call, and refuses the SQL that would need more. Results and errors leave it through `conversions.ts`.
  */
-import { AsyncLocalStorage } from "node:async_hooks";
-import { argument, type QuorateError, sharedInRelease } from "@quorate/base";
+import { argument, QuorateError, sharedInRelease } from "@quorate/base";
 import { SCHEMA_PRAGMAS } from "../commands/authorizer.ts";
 import { SQL_RULE, STORED_VALUES_RULE, toStoredValues } from "../commands/command.ts";
-import { calls, changesRows, foreignKeysSetBy, isQuery, splitScript, type Tokens } from "../commands/outline.ts";
+import { pragmaIgnored } from "../commands/foreign-keys.ts";
+import {
+  calls,
+  changesRows,
+  foreignKeysSetBy,
+  isQuery,
+  resolvesByFail,
+  splitScript,
+  type Tokens,
+} from "../commands/outline.ts";
 import { requireValues } from "../commands/parameters.ts";
 import { readRows } from "../commands/statements.ts";
-import { Refusal, RESULT } from "../driver.ts";
+import { primaryCodeOf, Refusal, RESULT } from "../driver.ts";
 import { toUserError } from "../errors.ts";
 import { type MigrationOptions, runMigration } from "../migrations/migration-connection.ts";
 import { type Coordinator, coordinatorOf } from "../transactions/coordinator.ts";
+import type { DeferredCalls } from "../transactions/deferred-calls.ts";
 import type { FunctionRun } from "../transactions/function-run.ts";
 import type {
   SqliteDatabase,
@@ -25,6 +34,7 @@ import type {
   SqlTransactionOptions,
 } from "../types.ts";
 import { CallOrder } from "./call-order.ts";
+import { convertBlobs, throwAsOnFile } from "./conversions.ts";
 import { oneValue, pragmaNameOf, TuningPragmas } from "./pragmas.ts";
 
 export interface Query {
@@ -37,12 +47,14 @@ export interface Query {
 }
 
 export interface OrmTransaction {
+  readonly run: FunctionRun | undefined;
   query(query: Query): Promise<SqlRunResult>;
-  /** Says that the user's function has ended. What that has left running no longer borrows the lock. */
+  /** Says that the user's function has ended. What that has left running is outside the transaction. */
   endFunction(): void;
 }
 
 const ARGUMENTS = { sql: SQL_RULE, values: STORED_VALUES_RULE };
+const FIND_FAIL = "SELECT sql FROM sqlite_schema WHERE sql LIKE '%fail%'";
 const COUNTERS = ["last_insert_rowid", "changes", "total_changes"];
 const connections = /* @__PURE__ */ sharedInRelease("sqlite.ormConnections", new WeakMap<Coordinator, OrmConnection>());
 
@@ -64,8 +76,7 @@ export function parseQuery(sql: string, values: readonly SqlInput[] = [], wanted
 }
 
 export class OrmConnection {
-  /** For an ORM that calls the user's function itself, outside the context of the transaction. */
-  readonly enclosing: AsyncLocalStorage<readonly { readonly isOpen: boolean }[]> = new AsyncLocalStorage();
+  readonly deferred: DeferredCalls;
   foreignKeys = true;
   readonly #db: SqliteDatabase;
   readonly #coordinator: Coordinator;
@@ -78,49 +89,110 @@ export class OrmConnection {
   constructor(db: SqliteDatabase, coordinator: Coordinator) {
     this.#db = db;
     this.#coordinator = coordinator;
+    this.deferred = coordinator.deferred;
   }
 
   /** Runs a statement outside a transaction. */
-  async query(query: Query): Promise<SqlRunResult> {
-    const answer = this.#answerPragma(query);
-    if (answer !== null) return this.#toResult(answer);
-    requireKnownCounters(query, []);
-    return query.isRead ? this.#toResult(await this.#read(query)) : (await this.#write([query]))[0]!;
+  query(query: Query): Promise<SqlRunResult> {
+    this.deferred.startAll();
+    return this.#autocommit(query).catch(throwAsOnFile);
   }
 
   batch(queries: readonly Query[]): Promise<SqlRunResult[]> {
+    this.deferred.startAll();
     const needsState = queries.some(({ tokens }) => tokens[0] === "pragma" || countersOf(tokens).length > 0);
-    return needsState ? this.transaction((tx) => runAll(tx, queries), { retry: false }) : this.#write(queries);
+    if (needsState) return this.transaction((tx) => runAll(tx, queries), { retry: false });
+    return this.#order.write((runEarlierReads) => this.#write(queries, runEarlierReads)).catch(throwAsOnFile);
   }
 
   transaction<T>(work: (tx: OrmTransaction) => Promise<T>, options: SqlTransactionOptions): Promise<T> {
-    const plan = { ...options, foreignKeys: this.foreignKeys };
+    this.deferred.startAll();
+    const { foreignKeys } = this;
     const start = (onLocked?: () => void): Promise<T> =>
-      this.#coordinator.transact((tx) => {
-        onLocked?.();
-        return work(this.#adapt(tx, []));
-      }, plan);
+      this.#coordinator.transact(
+        (tx) => {
+          onLocked?.();
+          const adapted = this.#adapt(tx, []);
+          return work({
+            ...adapted,
+            async query(query) {
+              if (!foreignKeys && foreignKeysSetBy(query.tokens) === true) throw pragmaIgnored("connection");
+              return adapted.query(query).catch(throwAsOnFile);
+            },
+          });
+        },
+        { ...options, foreignKeys },
+      );
     // An optimistic transaction has no place in the queue of the lock, so later calls may pass it.
-    return options.retry === true
-      ? this.#afterEarlierWrites(Promise.resolve(), () => null).then(() => start())
-      : this.#lockInOrder(start);
+    const ended =
+      options.retry === true
+        ? this.#afterEarlierWrites(Promise.resolve(), () => null).then(() => start())
+        : this.#lockInOrder(start);
+    return ended.catch(throwAsOnFile);
   }
 
   /** Runs `work` under the write lock. Its SQL begins and ends transactions, as on a file. Wrapped work may be repeated. */
   migrate(options: MigrationOptions, work: (tx: OrmTransaction) => Promise<void>): Promise<void> {
+    this.deferred.startAll();
     const { foreignKeys } = this;
     const { isWrapped } = options;
     const run = async (tx: SqlTransaction): Promise<void> => {
       if (!foreignKeys)
         await tx.exec(isWrapped ? "COMMIT; PRAGMA foreign_keys = OFF; BEGIN" : "PRAGMA foreign_keys = OFF");
-      return work(this.#adapt(tx, COUNTERS));
+      const adapted = this.#adapt(tx, COUNTERS);
+      // Wrapped work catches no error, and `runMigration` needs the original to add its outcome.
+      if (isWrapped) return work(adapted);
+      const query: OrmTransaction["query"] = async (given) => {
+        const result = await adapted.query(given).catch(throwAsOnFile);
+        // Unlike its other settings, this one outlasts the migrator, or later writes would leave orphans.
+        if (foreignKeysSetBy(given.tokens) === true) this.foreignKeys = true;
+        return result;
+      };
+      return work({ ...adapted, query });
     };
     return this.#lockInOrder((onLocked) =>
       this.#coordinator.withLock({ retry: isWrapped }, (transact) => {
         onLocked?.();
         return runMigration(transact, run, options);
       }),
+    ).catch(throwAsOnFile);
+  }
+
+  async #autocommit(query: Query): Promise<SqlRunResult> {
+    const answer = this.#answerPragma(query);
+    if (answer !== null) return this.#toResult(answer);
+    requireKnownCounters(query, []);
+    if (query.isRead) return this.#toResult(await this.#read(query));
+    const { foreignKeys } = this;
+    if (changesRows(query.tokens) && resolvesByFail(query.tokens))
+      return this.#lockInOrder((onLocked) => this.#writeUntilFailure(query, foreignKeys, onLocked));
+    return this.#order.write(async (runEarlierReads, isLast) => {
+      try {
+        return (await this.#write([query], runEarlierReads))[0]!;
+      } catch (error) {
+        // The failed call has changed nothing, so it may run again, unless that would put it behind a later write.
+        if (!isViolation(error) || !isLast() || !this.#hasFailInSchema()) throw error;
+        return this.#writeUntilFailure(query, foreignKeys);
+      }
+    });
+  }
+
+  /** A call that fails changes nothing. A transaction that catches the error keeps what the resolution FAIL leaves. */
+  async #writeUntilFailure(query: Query, foreignKeys: boolean, onLocked?: () => void): Promise<SqlRunResult> {
+    const [outcome] = await this.#coordinator.transact(
+      (tx) => {
+        onLocked?.();
+        return Promise.allSettled([tx.run(query.sql, query.values)]);
+      },
+      { retry: false, foreignKeys },
     );
+    if (outcome.status === "rejected") throw outcome.reason as Error;
+    return this.#toResult(outcome.value);
+  }
+
+  #hasFailInSchema(): boolean {
+    const { arrays } = readRows(this.#coordinator.file.reader, FIND_FAIL, []);
+    return arrays.some(([sql]) => [...splitScript(String(sql))].some(({ tokens }) => resolvesByFail(tokens)));
   }
 
   #lockInOrder<T>(start: (onLocked?: () => void) => Promise<T>): Promise<T> {
@@ -138,6 +210,7 @@ export class OrmConnection {
     const run = this.#coordinator.enclosingRun;
     const known = new Set(restored);
     return {
+      run,
       query: async (query) => {
         const answer = this.#tuning.answer(query.sql, query.tokens);
         if (answer !== null) return this.#toResult(answer);
@@ -153,13 +226,10 @@ export class OrmConnection {
     };
   }
 
-  #write(queries: readonly Query[]): Promise<SqlRunResult[]> {
+  async #write(queries: readonly Query[], beforeApply: (() => void) | undefined): Promise<SqlRunResult[]> {
     const statements = queries.map((query) => [limitedSql(query), query.values] as const);
-    const start = async (beforeApply?: () => void): Promise<SqlRunResult[]> => {
-      const results = await this.#coordinator.write(statements, { foreignKeys: this.foreignKeys }, beforeApply);
-      return results.map((result) => this.#toResult(result));
-    };
-    return this.#coordinator.enclosingRun === undefined ? this.#order.write(start) : start();
+    const results = await this.#coordinator.write(statements, { foreignKeys: this.foreignKeys }, beforeApply);
+    return results.map((result) => this.#toResult(result));
   }
 
   #read({ sql, values, wanted }: Query): Promise<SqlRows> {
@@ -174,8 +244,7 @@ export class OrmConnection {
 
   #afterEarlierWrites<T>(barrier: Promise<void>, read: () => T): Promise<T> {
     // The earlier writes may wait for the function that awaits this read.
-    const isWithinFunction =
-      this.#coordinator.enclosingRun !== undefined || this.enclosing.getStore()?.some(({ isOpen }) => isOpen) === true;
+    const isWithinFunction = this.#coordinator.enclosingRun !== undefined;
     const followsOnlyFunction = this.#order.writeCount === 1 && this.#lastRun?.isOpen === true;
     return this.#order.read(barrier, !isWithinFunction && !followsOnlyFunction, read);
   }
@@ -193,6 +262,7 @@ export class OrmConnection {
 
   #toResult({ rows, arrays, changes = 0, lastInsertRowid = 0 }: SqlRows & Partial<SqlRunResult>): SqlRunResult {
     if (lastInsertRowid !== 0) this.#lastInsertRowid = lastInsertRowid;
+    convertBlobs({ rows, arrays });
     return { rows, arrays, changes, lastInsertRowid: this.#lastInsertRowid };
   }
 }
@@ -201,6 +271,10 @@ export async function runAll(tx: OrmTransaction, queries: readonly Query[]): Pro
   const results: SqlRunResult[] = [];
   for (const query of queries) results.push(await tx.query(query));
   return results;
+}
+
+function isViolation(error: unknown): boolean {
+  return error instanceof QuorateError && primaryCodeOf({ errcode: error.detail["sqliteCode"] }) === RESULT.constraint;
 }
 
 function countersOf(tokens: Tokens): string[] {

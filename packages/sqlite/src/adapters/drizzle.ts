@@ -8,6 +8,8 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { argument, isThenable, QuorateError } from "@quorate/base";
 import type { SqliteDatabase, SqlInput, SqlRow, SqlRunResult, SqlTransactionOptions } from "../types.ts";
 import { connectionOf, type OrmConnection, type OrmTransaction, parseQuery, type Query, runAll } from "./connection.ts";
+import { SqliteError } from "./conversions.ts";
+import { RawQueries } from "./drizzle-raw.ts";
 
 /** The first argument of Drizzle's `drizzle`. */
 export type DrizzleQuery = (sql: string, params: SqlInput[], method: string) => Promise<{ rows: unknown[] }>;
@@ -19,9 +21,12 @@ export type DrizzleBatch = (
 /** The internals of Drizzle that the adapter uses. */
 interface Session {
   client: DrizzleQuery;
+  run(query: unknown): Promise<unknown>;
+  batch(items: readonly object[]): Promise<unknown>;
   transaction(work: (tx: unknown) => unknown, config?: { readonly behavior?: string }): Promise<unknown>;
   prepareQuery(...values: unknown[]): {
     client: DrizzleQuery;
+    queryWithCache(...values: unknown[]): Promise<unknown>;
     readonly fields?: unknown;
     readonly customResultMapper?: unknown;
   };
@@ -37,6 +42,8 @@ interface Scope {
   isOpen: boolean;
   /** Statements and savepoints of one scope run in turn, or a rollback would undo the work of a sibling. */
   idle: Promise<void>;
+  /** The raw queries that nobody has awaited. As on a file, their errors fail the transaction. */
+  readonly unawaited: Set<Promise<unknown>>;
 }
 
 const ARGUMENTS = {
@@ -75,11 +82,13 @@ export function openDrizzle<Orm extends object>(
   argument.checkArguments("openDrizzle", ARGUMENTS, arguments);
   const scopes = new AsyncLocalStorage<Scope>();
   const query: DrizzleQuery = async (sql, params, method) => {
+    connection.deferred.startAll();
     const scope = openScope(scopes.getStore());
     const parsed = toQuery(sql, params, method);
     return shape(await (scope ? enqueue(scope, () => scope.tx.query(parsed)) : connection.query(parsed)), method);
   };
   const orm = create(query, async (batch) => {
+    connection.deferred.startAll();
     const scope = openScope(scopes.getStore());
     const queries = batch.map(({ sql, params, method }) => toQuery(sql, params, method));
     const results = await (scope ? inSavepoint(scope, () => runAll(scope.tx, queries)) : connection.batch(queries));
@@ -92,8 +101,15 @@ export function openDrizzle<Orm extends object>(
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
   returnRawRowsAsObjects(session);
+  wrapErrorsAsOnFile(session);
   replaceTransactions(connection, session, scopes, options);
-  return orm;
+  const raws = new RawQueries(connection.deferred, () => openScope(scopes.getStore())?.unawaited);
+  const batch = session.batch;
+  session.batch = async function (this: Session, items) {
+    raws.takeForBatch(items);
+    return batch.call(this, items);
+  };
+  return raws.adopt(orm);
 }
 
 function replaceTransactions(
@@ -104,12 +120,13 @@ function replaceTransactions(
 ): void {
   const { transaction } = session;
   function runOn(tx: OrmTransaction, outer: Scope | undefined, work: (tx: unknown) => unknown): Promise<unknown> {
-    const scope: Scope = { tx, outer, isOpen: true, idle: Promise.resolve() };
+    const scope: Scope = { tx, outer, isOpen: true, idle: Promise.resolve(), unawaited: new Set() };
     const own = Object.create(session) as Session;
     // Drizzle's own BEGIN, COMMIT and ROLLBACK go nowhere. Those of the function are refused.
     let isWorking = false;
     own.client = async (sql, params, method) => {
       if (!isWorking && ["begin", "commit", "rollback"].includes(sql)) return { rows: [] };
+      connection.deferred.startAll();
       const current = openScope(scopes.getStore());
       const innermost = current?.tx === tx ? current : openScope(scope);
       if (innermost === undefined) {
@@ -122,18 +139,22 @@ function replaceTransactions(
     };
     return transaction.call(own, async (handle) => {
       isWorking = true;
+      let value: unknown;
       try {
         // A query that the function returns runs only when it is awaited, which must be within the scope.
-        return await scopes.run(scope, async () => await callAsyncWork(scope, () => work(handle)));
+        value = await scopes.run(scope, async () => await callAsyncWork(connection, scope, () => work(handle)));
       } finally {
         scope.isOpen = false;
         if (outer === undefined) tx.endFunction();
         await scope.idle;
         isWorking = false;
       }
+      await Promise.all(scope.unawaited);
+      return value;
     });
   }
   session.transaction = async (work, { behavior = "deferred" } = {}) => {
+    connection.deferred.startAll();
     const outer = openScope(scopes.getStore());
     if (outer !== undefined) return inSavepoint(outer, () => runOn(outer.tx, outer, work));
     const retry = options.retry === true && behavior === "deferred";
@@ -150,9 +171,10 @@ function toQuery(sql: string, params: SqlInput[], method: string): Query {
 }
 
 /** A function written for `better-sqlite3` sees neither the rows nor the errors of its queries, so it must not commit. */
-function callAsyncWork(scope: Scope, work: () => unknown): unknown {
+function callAsyncWork(connection: OrmConnection, scope: Scope, work: () => unknown): unknown {
   const idleBefore = scope.idle;
   const result = work();
+  connection.deferred.startAll();
   const hasQueried = scope.idle !== idleBefore;
   if (!hasQueried || isThenable(result)) return result;
   const message =
@@ -195,6 +217,31 @@ function returnRawRowsAsObjects(session: Session): void {
       return method === "all" || method === "get" ? { rows: pick(objectsOf.get(result)!, method) } : result;
     };
     return prepared;
+  };
+}
+
+/** The proxy driver wraps each error in a `DrizzleQueryError`. The drivers for files wrap only that of a raw `run`, in a `DrizzleError`. */
+function wrapErrorsAsOnFile(session: Session): void {
+  const { prepareQuery, run } = session;
+  session.prepareQuery = function (this: Session, ...values) {
+    const prepared = prepareQuery.apply(this, values);
+    const queryWithCache = prepared.queryWithCache.bind(prepared);
+    prepared.queryWithCache = (...given) =>
+      queryWithCache(...given).catch((error: Error) => {
+        throw error.cause instanceof SqliteError ? error.cause : error;
+      });
+    return prepared;
+  };
+  session.run = function (this: Session, query) {
+    return run.call(this, query).catch((error: unknown) => {
+      if (!(error instanceof SqliteError)) throw error;
+      // Drizzle wraps only what is thrown synchronously.
+      const failing = Object.create(this) as Session;
+      failing.prepareQuery = () => {
+        throw error;
+      };
+      return run.call(failing, query);
+    });
   };
 }
 

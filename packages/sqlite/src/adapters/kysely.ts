@@ -9,6 +9,7 @@ import { argument } from "@quorate/base";
 import { OWN_TABLES } from "../commands/authorizer.ts";
 import { foreignKeysSetBy } from "../commands/outline.ts";
 import { quoteName } from "../driver.ts";
+import { type Mark, markCaller } from "../transactions/function-run.ts";
 import { REQUESTS_TABLE } from "../transactions/requests.ts";
 import type {
   SqliteDatabase,
@@ -47,11 +48,6 @@ interface Pool {
   /** A connection that has set `foreign_keys` keeps the others waiting until its release, as on a file. */
   owner: KyselyConnection | null;
   readonly waiting: (() => void)[];
-}
-
-/** Kysely calls the user's function itself. This marks the asynchronous context in which it does. */
-interface Mark {
-  isOpen: boolean;
 }
 
 /** A transaction, or a run of the migrator. */
@@ -101,13 +97,6 @@ export function kyselyDialect<Dialect extends object>(
   const base = new SqliteDialect({} as never) as BaseDialect;
   const onSavepoint = (verb: string) => async (connection: KyselyConnection, name: string) =>
     void (await connection.executeQuery({ sql: `${verb} ${quoteName(name)}`, parameters: [] }));
-  function markCaller(): Mark {
-    const { enclosing } = pool.connection;
-    const outer = enclosing.getStore()?.filter(({ isOpen }) => isOpen) ?? [];
-    const mark = { isOpen: false };
-    enclosing.enterWith([...outer, mark]);
-    return mark;
-  }
   return Object.assign(new SqliteDialect({} as never), {
     createDriver: () => ({
       init: async () => undefined,
@@ -161,7 +150,7 @@ class KyselyConnection {
     const query = parseQuery(sql, parameters);
     if (this.#hold?.kind === "migrator") this.#recordsTable ??= READ_RECORDS.exec(sql)?.[1] ?? "";
     const result = await (this.#hold?.tx.query(query) ?? this.#whenFree(() => this.#autocommit(query)));
-    const rows = withBuffers(result.rows);
+    const { rows } = result;
     if (query.isRead) return { rows };
     return { rows, numAffectedRows: BigInt(result.changes), insertId: BigInt(result.lastInsertRowid) };
   }
@@ -205,7 +194,7 @@ class KyselyConnection {
     if (hold === null) return;
     this.#hold = null;
     this.#depth = 0;
-    hold.mark.isOpen = false;
+    hold.mark.run = undefined;
     return hold.end(verdict);
   }
 
@@ -245,7 +234,7 @@ class KyselyConnection {
             await Promise.allSettled([ended]);
           }
           this.#hold = { kind, tx, mark, end };
-          mark.isOpen = true;
+          mark.run = tx.run;
           begun();
         });
       const ended = this.#whenFree(() => start(work));
@@ -253,12 +242,4 @@ class KyselyConnection {
       ended.catch(reject);
     });
   }
-}
-
-/** Kysely's driver for files returns blobs as buffers. */
-function withBuffers(rows: SqlRow[]): SqlRow[] {
-  for (const row of rows)
-    for (const [name, value] of Object.entries(row))
-      if (value instanceof Uint8Array) row[name] = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
-  return rows;
 }

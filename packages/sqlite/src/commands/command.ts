@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { types } from "node:util";
 import { argument } from "@quorate/base";
+import { ForeignKeyWatch, pragmaIgnored } from "./foreign-keys.ts";
 import { requirePairedBegins, requirePairedSavepoints } from "./outline.ts";
 import { requireValues } from "./parameters.ts";
 import { VALUES_MAX } from "./statements.ts";
@@ -80,6 +81,10 @@ export function makeCommand(sql: SqlCommand["sql"], { idempotencyKey, foreignKey
     requireValues(sql, null);
   } else for (const [text, values = []] of sql) requireValues(text, values);
   requirePairedSavepoints(texts);
+  if (foreignKeys === false) {
+    const watch = new ForeignKeyWatch();
+    if (texts.some((text) => watch.findUnchecked(text).length > 0)) throw pragmaIgnored("call");
+  }
   return {
     sqlite: 1,
     dateMs: Date.now(),

@@ -59,7 +59,7 @@ function isWithinTrigger(tokens: readonly string[]): boolean {
   return TRIGGER.test(tokens.slice(0, 7).join(" ")) && !(tokens.at(-2) === ";" && tokens.at(-1) === "end");
 }
 
-function unquote(token: string): string {
+export function unquote(token: string): string {
   const quote = token[0]!;
   if (quote === "[") return token.slice(1, -1);
   return "'\"`".includes(quote) ? token.slice(1, -1).replaceAll(quote + quote, quote) : token;
@@ -107,15 +107,27 @@ export function turnsForeignKeysOff(sql: string): boolean {
 
 export function pragmaSetBy(tokens: Tokens): { readonly name: string; readonly value: string } | null {
   if (tokens[0] !== "pragma") return null;
-  const [name, , ...rest] = tokens.slice(tokens[2] === "." ? 3 : 1).filter((token) => token !== ")");
+  const [name, ...rest] = tokens.slice(tokens[2] === "." ? 3 : 1).filter((token) => !["=", "(", ")"].includes(token));
+  const value = rest.map(unquote).join("");
   // More is a syntax error, such as a missing semicolon, which SQLite must get to see.
-  const valueLength = rest[0] === "+" || rest[0] === "-" ? 2 : 1;
-  return rest.length === valueLength ? { name: unquote(name!), value: rest.map(unquote).join("") } : null;
+  const isValue = rest.length === 1 || /^(?:[+-] )?\d\w*(?: \.(?: \w+)?)?$/u.test(rest.join(" "));
+  return isValue && (tokens.includes("=") || tokens.includes("(")) ? { name: unquote(name!), value } : null;
 }
 
 export function foreignKeysSetBy(tokens: Tokens): boolean | null {
   const pragma = pragmaSetBy(tokens);
-  return pragma?.name === "foreign_keys" ? /^(?:on|true|yes|\+?0*[1-9]\d*)$/u.test(pragma.value) : null;
+  if (pragma?.name !== "foreign_keys") return null;
+  // Of a number, SQLite reads only the leading digits.
+  const digits = /^\+?(0x[\da-f]+|\d+)/u.exec(pragma.value)?.[1];
+  return digits === undefined ? ["on", "true", "yes"].includes(pragma.value) : Number(digits) !== 0;
+}
+
+/** Whether the SQL has the conflict resolution FAIL, under which a failed statement keeps its earlier changes. */
+export function resolvesByFail(tokens: Tokens): boolean {
+  return tokens.some(
+    (token, index) =>
+      token === "fail" && (["or", "conflict"].includes(tokens[index - 1]!) || tokens[index - 2] === "raise"),
+  );
 }
 
 /** Whether a statement belongs in `read`, which refuses it if it writes after all. */

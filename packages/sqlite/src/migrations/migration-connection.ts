@@ -14,6 +14,7 @@ import { argument, QuorateError } from "@quorate/base";
 import { MIGRATION_FLAGS } from "../commands/authorizer.ts";
 import { toStoredValues, toWellFormed } from "../commands/command.ts";
 import type { Step } from "../commands/draft.ts";
+import { pragmaIgnored } from "../commands/foreign-keys.ts";
 import { controlOf, foreignKeysSetBy, pragmaSetBy, splitScript, type Tokens } from "../commands/outline.ts";
 import { requireValues } from "../commands/parameters.ts";
 import { quoteName, Refusal, RESULT } from "../driver.ts";
@@ -156,8 +157,10 @@ class MigrationConnection {
     if (control !== null) return this.#runSavepoint(step, control.verb, control.name);
     const foreignKeys = foreignKeysSetBy(tokens);
     if (this.#scope !== null) {
+      if (foreignKeys === null || this.#isWrapped) return this.#runInChain(step, tokens);
       // SQLite ignores this pragma within a transaction.
-      return foreignKeys !== null && !this.#isWrapped ? undefined : this.#runInChain(step, tokens);
+      if (foreignKeys && !this.#chain.foreignKeys) throw pragmaIgnored("connection");
+      return undefined;
     }
     if (foreignKeys !== null) return this.#setForeignKeys(foreignKeys);
     // It would only shrink the file.
@@ -174,12 +177,15 @@ class MigrationConnection {
     const result = await this.#chain.run(step, tokens);
     const name = pragmaSetBy(tokens)?.name ?? "";
     if (MIGRATION_FLAGS.includes(name)) this.#chain.flags.set(name, step[0]);
+    // Foreign keys stay off, so the next transactions must also refuse the statements that rely on them.
+    if (name === "foreign_keys" && !this.#chain.foreignKeys) this.#chain.flags.set(name, step[0]);
     return result;
   }
 
   async #setForeignKeys(areOn: boolean): Promise<void> {
     if (areOn !== this.#chain.foreignKeys) await this.#commitChain("now");
     this.#chain.foreignKeys = areOn;
+    this.#chain.flags.delete("foreign_keys");
   }
 
   async #begin(openedBy: Scope["openedBy"]): Promise<void> {

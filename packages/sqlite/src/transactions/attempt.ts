@@ -7,14 +7,16 @@ import { setImmediate } from "node:timers/promises";
 import { argument, type Clock, QuorateError } from "@quorate/base";
 import { SQL_RULE, toStoredValues, toWellFormed, VALUES_RULE } from "../commands/command.ts";
 import { Conflict, Draft, type Step } from "../commands/draft.ts";
+import { actionQueryOf, ForeignKeyWatch, pragmaIgnored } from "../commands/foreign-keys.ts";
 import { RESULT } from "../driver.ts";
 import { toUserError } from "../errors.ts";
 import type { Executor } from "../commands/executor.ts";
 import type { DatabaseFile } from "../file/file.ts";
-import { requirePairedBegins, turnsForeignKeysOff } from "../commands/outline.ts";
+import { requirePairedBegins, type Tokens, turnsForeignKeysOff } from "../commands/outline.ts";
 import { requireValues } from "../commands/parameters.ts";
 import { toRunResult } from "../commands/statements.ts";
 import type { SqlCommand, SqlRunResult, SqlTransaction, SqlValues } from "../types.ts";
+import { writeOutsideTransaction } from "./function-run.ts";
 import type { KeyedRequest } from "./requests.ts";
 
 /** A draft takes the lock once its replays exceed this, so that its cost stays linear. */
@@ -34,6 +36,8 @@ export interface AttemptHost {
   readonly clock: Clock;
   /** Whether SQL may turn foreign keys off, for the whole transaction. They are then checked at its end. */
   readonly isMigration: boolean;
+  /** Whether the function of another transaction has begun this one, which may then only read. */
+  readonly isNested: boolean;
   /** A load replaces the file. Throws if the transaction is over. */
   file(): DatabaseFile;
   /** Resolves when others no longer use the connection. */
@@ -48,7 +52,8 @@ export class Attempt {
   #failure: QuorateError | null = null;
   #lastFile: DatabaseFile | null = null;
   #hasEnded = false;
-  #hasTurnedKeysOff = false;
+  readonly #foreignKeys = new ForeignKeyWatch();
+  #mustCheckOrphans = false;
   #yieldedAtMs: number;
   /** Resolves when all statements so far have ended. */
   #idle: Promise<void> = Promise.resolve();
@@ -73,7 +78,7 @@ export class Attempt {
       await this.#idle;
     }
     if (this.#failure !== null) throw this.#failure;
-    if (this.#hasTurnedKeysOff) await this.#requireNoNewOrphans();
+    if (this.#mustCheckOrphans) await this.#requireNoNewOrphans();
     if (keyed !== undefined)
       await this.#runStep([keyed.toScript(this.#host.file().reader, this.draft.header.dateMs), null]);
     return value;
@@ -124,6 +129,8 @@ export class Attempt {
     let outcome;
     try {
       this.#inspect(step);
+      if (draft.header.foreignKeys === false)
+        for (const tokens of this.#foreignKeys.findUnchecked(step[0])) await this.#admitUnchecked(tokens);
       if (draft.replayedCount > REPLAYS_FREE + REPLAYS_PER_STEP * draft.stepCount) await host.reserveConnection();
       // The other draft then runs until it waits for I/O. Otherwise the two would evict each other at every statement.
       if ((host.file().openDraft ?? draft) !== draft) await setImmediate();
@@ -132,6 +139,7 @@ export class Attempt {
         this.#yieldedAtMs = host.clock.nowMs();
       }
       outcome = this.#speculate((executor) => executor.extend(draft, step));
+      if (host.isNested && draft.mayHaveWritten) throw writeOutsideTransaction();
     } catch (error) {
       throw this.#fail(error);
     }
@@ -145,10 +153,18 @@ export class Attempt {
     if (values === null) requirePairedBegins(sql);
     const hasForeignKeys = draft.header.foreignKeys !== false;
     if (draft.isMigration && hasForeignKeys && turnsForeignKeysOff(sql)) {
-      this.#hasTurnedKeysOff = true;
+      this.#mustCheckOrphans = true;
       this.drop();
       draft.header = { ...draft.header, foreignKeys: false };
     }
+  }
+
+  /** A migration gets its checks at the end, so it lacks only the actions of foreign keys. */
+  async #admitUnchecked(tokens: Tokens): Promise<void> {
+    if (!this.draft.isMigration) throw pragmaIgnored("call");
+    this.#mustCheckOrphans = true;
+    const query = actionQueryOf(tokens);
+    if (query !== null && (await this.#runStep(query)).rows.length > 0) throw pragmaIgnored("migration");
   }
 
   async #requireNoNewOrphans(): Promise<void> {

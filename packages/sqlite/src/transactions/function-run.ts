@@ -1,16 +1,15 @@
-import { sharedInRelease } from "@quorate/base";
-
 /**
- * One run of a user's function that holds the write lock, or may come to.
+ * Tells whether the running code belongs to the function of a transaction or a migration, by its asynchronous context.
  *
- * A write through `db` from that function cannot wait for the lock, because the function may await it. So it borrows the
- * lock. It commits at once, and therefore the function must not run again.
+ * A write through `db` from there is refused: it would stay if the transaction failed, repeat with the function, or wait
+ * for the lock that the function holds. A nested transaction that only reads borrows that lock.
  *
- * Invariant: only calls that are made while the function runs borrow its lock. Later ones queue like any other.
+ * Invariant: only calls that are made while the function runs belong to it. Later ones, and those of other callers, queue.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
+import { QuorateError, sharedInRelease } from "@quorate/base";
 
-/** The writer that runs a user's function, and lends its lock to the function's writes through `db`. */
+/** The writer that runs a user's function. */
 export interface Lender {
   readonly hasLock: boolean;
   /** Tells the runs of different replicas apart. */
@@ -18,81 +17,54 @@ export interface Lender {
   lock(): Promise<void>;
 }
 
-/** The runs that have led to the running code, the innermost first. */
-const enclosing = /* @__PURE__ */ sharedInRelease(
-  "sqlite.functionRuns",
-  new AsyncLocalStorage<readonly FunctionRun[]>(),
-);
-
-export function enclosingRuns(host: object): FunctionRun[] {
-  return enclosing.getStore()?.filter((run) => run.isOpen && run.lender.host === host) ?? [];
+/** Ties an asynchronous context to a run. */
+export interface Mark {
+  run: FunctionRun | undefined;
 }
 
+/** Those that have led to the running code, the innermost first. */
+const marks = /* @__PURE__ */ sharedInRelease("sqlite.functionRuns", new AsyncLocalStorage<readonly Mark[]>());
+
+function openMarks(): Mark[] {
+  return marks.getStore()?.filter(({ run }) => run?.isOpen === true) ?? [];
+}
+
+export function enclosingRuns(host: object): FunctionRun[] {
+  return openMarks().flatMap(({ run }) => (run?.lender.host === host ? [run] : []));
+}
+
+/** For an ORM that calls the user's function itself, later in the present context. It sets the run once that has begun. */
+export function markCaller(): Mark {
+  const mark: Mark = { run: undefined };
+  marks.enterWith([mark, ...openMarks()]);
+  return mark;
+}
+
+export function writeOutsideTransaction(): QuorateError {
+  const message =
+    "The write comes from within a transaction or a migration, but does not use its handle, so it would stay if that failed. Write through tx, and pass tx to your helpers. Or write after the transaction.";
+  return new QuorateError("BAD_OPTION", "not-applied", message);
+}
+
+/** One run of a user's function. */
 export class FunctionRun {
   readonly lender: Lender;
   isOpen = true;
-  hasWrittenOutside = false;
-  /** Resolves when the last borrower that must be alone has ended. */
-  vacated: Promise<unknown> = Promise.resolve();
-  readonly #outer: readonly FunctionRun[];
-  readonly #validate: (() => void) | undefined;
-  readonly #loans = new Set<Promise<unknown>>();
 
-  /** @param validate - throws if the run has already conflicted. */
-  constructor(lender: Lender, validate?: () => void) {
+  constructor(lender: Lender) {
     this.lender = lender;
-    this.#outer = enclosingRuns(lender.host);
-    this.#validate = validate;
   }
 
   /** It returns the function's own promise, so that the caller learns of its end before any unawaited statement runs. */
   call<T>(work: () => T | PromiseLike<T>): Promise<T> {
-    const outer = enclosing.getStore()?.filter((run) => run.isOpen) ?? [];
     const close = (): void => void (this.isOpen = false);
     try {
-      const result = enclosing.run([this, ...outer], () => Promise.resolve(work()));
+      const result = marks.run([{ run: this }, ...openMarks()], () => Promise.resolve(work()));
       result.then(close, close);
       return result;
     } catch (error) {
       close();
       throw error;
     }
-  }
-
-  /** Settles like `running`, once all borrowers have ended too. The lender must keep its lock until then. */
-  async withLoans<T>(running: Promise<T>): Promise<T> {
-    try {
-      return await running;
-    } finally {
-      await this.#awaitLoans();
-    }
-  }
-
-  async #awaitLoans(): Promise<void> {
-    await Promise.allSettled(this.#loans);
-  }
-
-  /** For a borrower that needs the lock to itself. `work` must first await `turn`. */
-  lendAlone<T>(work: (turn: Promise<void>) => Promise<T>): Promise<T> {
-    const turn = this.#awaitLoans();
-    const loan: Promise<T> = work(turn).finally(() => this.#loans.delete(loan));
-    this.#loans.add(loan);
-    this.vacated = Promise.allSettled([turn, loan]);
-    return loan;
-  }
-
-  /** @param locked - the result of `lender.lock()`, within the limits of the borrower. */
-  lend<T>(locked: Promise<void>, write: () => Promise<T>): Promise<T> {
-    const loan: Promise<T> = locked
-      .then(() => {
-        const runs = [this, ...this.#outer];
-        // This is the last moment at which a stale run can be repeated.
-        for (const run of runs) if (run.isOpen && !run.hasWrittenOutside) run.#validate?.();
-        for (const run of runs) run.hasWrittenOutside = true;
-        return write();
-      })
-      .finally(() => this.#loans.delete(loan));
-    this.#loans.add(loan);
-    return loan;
   }
 }

@@ -15,7 +15,7 @@ import { Writer } from "./writer.ts";
 const WARNING_MS = 60_000;
 
 export interface SeriesOptions extends CallOptions {
-  /** Whether the work runs again after a conflict with the outcome `not-applied`. It never does once it has written through `db`. */
+  /** Whether the work runs again after a conflict with the outcome `not-applied`. */
   readonly retry?: boolean;
 }
 
@@ -28,21 +28,20 @@ export async function runSeries<T>(
   for (;;) {
     await holder.lockIfWritable();
     const run = new FunctionRun(holder);
-    const commits = new FunctionRun(holder);
+    holder.hasBegunCommit = false;
     const cancelWarning = clock.after(WARNING_MS, () =>
       onWarning(
         "A migration of this process has held the write lock of its database for a minute, and all other writes wait or fail. If it hangs, stop the process.",
       ),
     );
     try {
-      const running = run.call(() => work(transactUnder(holder, commits, options)));
-      return await holder.unlessStopped(run.withLoans(running));
+      return await holder.unlessStopped(run.call(() => work(transactUnder(holder, options))));
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome !== "not-applied") throw error;
-      if (holder.signal.aborted && commits.hasWrittenOutside)
+      if (holder.signal.aborted && holder.hasBegunCommit)
         throw restate(error, "unknown", "The migration may have committed, wholly or in part.");
       const isConflict = error.detail["sqliteCode"] === RESULT.busySnapshot;
-      if (options.retry !== true || !isConflict || run.hasWrittenOutside) throw error;
+      if (options.retry !== true || !isConflict) throw error;
     } finally {
       run.isOpen = false;
       cancelWarning();
@@ -50,7 +49,7 @@ export async function runSeries<T>(
   }
 }
 
-function transactUnder(holder: Writer, lender: FunctionRun, options: CallOptions): Transact {
+function transactUnder(holder: Writer, options: CallOptions): Transact {
   const { lossCount } = holder;
   function requireLock(): void {
     if (holder.lossCount === lossCount) return;
@@ -59,7 +58,7 @@ function transactUnder(holder: Writer, lender: FunctionRun, options: CallOptions
     throw new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.busySnapshot });
   }
   return (work, plan = {}) => {
-    const writer = new Writer(holder.host, { ...options, ...plan }, lender);
+    const writer = new Writer(holder.host, { ...options, ...plan }, holder);
     const stopListening = onAbort(holder.signal, () => writer.stop(holder.signal.reason));
     const whileLocked: typeof work = (tx) => {
       requireLock();

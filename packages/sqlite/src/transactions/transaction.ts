@@ -6,7 +6,7 @@
  * 3. If the draft has written, it appends it. Each replica commits it only if it gets the same results.
  * 4. After a conflict, an optimistic transaction takes the lock, and runs the function again.
  *
- * Invariant: the function runs again only after a certain conflict, and only if it has not written through `db`.
+ * Invariant: the function runs again only after a certain conflict.
  */
 import { decodeCbor, encodeCbor, QuorateError, reasonOf } from "@quorate/base";
 import { makeCommand } from "../commands/command.ts";
@@ -34,12 +34,11 @@ export async function runTransaction<T>(writer: Writer, work: Work<T>, plan: Tra
   await writer.catchUp();
   for (;;) {
     const attempt = newAttempt(writer, plan);
-    const run = new FunctionRun(writer, () => attempt.validate());
+    const run = new FunctionRun(writer);
     try {
       return await finish(writer, attempt, run, work, plan.keyed);
     } catch (error) {
       if (!attempt.isStale) throw error;
-      if (run.hasWrittenOutside) throw notRepeatable(retry);
       if (!retry) throw toUserError(new Conflict());
     } finally {
       // After a timeout, the function may still run.
@@ -54,6 +53,7 @@ function newAttempt(writer: Writer, plan: TransactionPlan): Attempt {
   return new Attempt(makeCommand([], plan), {
     clock: host.clock,
     isMigration: plan.isMigration ?? false,
+    isNested: writer.isNested,
     file() {
       signal.throwIfAborted();
       return host.file();
@@ -81,9 +81,7 @@ async function finish<T>(
   }
   let value: T;
   try {
-    // Borrowers that outlive the function need the connection.
-    const running = attempt.run((tx) => run.call(() => work(tx)), keyed).finally(() => attempt.drop());
-    value = await writer.unlessStopped(run.withLoans(running));
+    value = await writer.unlessStopped(attempt.run((tx) => run.call(() => work(tx)), keyed));
   } finally {
     attempt.drop();
   }
@@ -115,13 +113,6 @@ function storedValue(writer: Writer, keyed: KeyedRequest, bytes: Uint8Array): un
   }
   if (!isOwn) throw keyed.refusal();
   return decodeCbor(bytes);
-}
-
-function notRepeatable(isOptimistic: boolean): QuorateError {
-  const message =
-    "The transaction has conflicted, and cannot run again, because its function has written through db. Those writes are outside the transaction, and stay committed. Write through tx.";
-  const sqliteCode = isOptimistic ? RESULT.error : RESULT.busySnapshot;
-  return new QuorateError("REFUSED", "not-applied", message, { sqliteCode });
 }
 
 function encodeResult(value: unknown): Uint8Array {

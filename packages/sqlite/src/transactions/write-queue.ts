@@ -193,7 +193,7 @@ export class WriteQueue {
   }
 }
 
-export function databaseLocked(code: Code, why: string): QuorateError {
+function databaseLocked(code: Code, why: string): QuorateError {
   const message = `The database is locked: the write has waited for a transaction or for the cluster, and ${why}. Try again, or raise timeoutMs. Within a transaction, write through its own handle.`;
   return new QuorateError(code, "not-applied", message, { sqliteCode: RESULT.busy });
 }

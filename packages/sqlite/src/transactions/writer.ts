@@ -35,28 +35,30 @@ export interface WriterHost {
   send(command: object, options: LatchOptions): Promise<SqlCommandResult>;
 }
 
-export interface WriterOptions extends CallOptions {
+interface WriterOptions extends CallOptions {
   readonly isMigration?: boolean;
 }
 
 export class Writer implements Lender {
   readonly host: WriterHost;
+  /** Whether it, or a transaction of its series, may have appended a commit. */
+  hasBegunCommit = false;
   readonly #options: WriterOptions;
   readonly #stop = new AbortController();
   readonly #requestOptions: CallOptions;
   readonly #outerRuns: readonly FunctionRun[];
-  readonly #lender: FunctionRun | undefined;
+  readonly #holder: Writer | undefined;
   #request: LockRequest | null = null;
   /** Concurrent callers share one wait, and so keep their order. */
   #locking: Promise<void> | null = null;
   #isHolding = false;
 
-  /** @param lender - a run that keeps its lock until this writer has ended. */
-  constructor(host: WriterHost, options: WriterOptions, lender?: FunctionRun) {
+  /** @param holder - the writer of a series, which keeps its lock until this one has ended. */
+  constructor(host: WriterHost, options: WriterOptions, holder?: Writer) {
     this.host = host;
     this.#options = options;
-    this.#outerRuns = enclosingRuns(host);
-    this.#lender = lender;
+    this.#outerRuns = holder === undefined ? enclosingRuns(host) : [];
+    this.#holder = holder;
     // Without a limit of the caller, each request has that of the connection.
     this.#requestOptions = { signal: this.signal, ...(options.timeoutMs === undefined ? {} : { timeoutMs: 0 }) };
   }
@@ -66,16 +68,21 @@ export class Writer implements Lender {
   }
 
   get hasLock(): boolean {
-    return this.#outerRun?.lender.hasLock ?? this.#isHolding;
+    return this.#lender?.hasLock ?? this.#isHolding;
   }
 
   get lossCount(): number {
     return this.#request?.claim.lossCount ?? 0;
   }
 
-  /** The function from which this writer was started, while that still runs. */
-  get #outerRun(): FunctionRun | undefined {
-    return this.#lender ?? this.#outerRuns.find((run) => run.isOpen);
+  /** Whether it was started from the function of another transaction. It may then only read. */
+  get isNested(): boolean {
+    return this.#outerRuns.length > 0;
+  }
+
+  /** The writer whose lock this one uses. An enclosing function lends it only while it runs. */
+  get #lender(): Lender | undefined {
+    return this.#holder ?? this.#outerRuns.find((run) => run.isOpen)?.lender;
   }
 
   stop(reason: unknown): void {
@@ -105,12 +112,12 @@ export class Writer implements Lender {
 
   async lock(): Promise<void> {
     this.signal.throwIfAborted();
-    for (let outer; (outer = this.#outerRun) !== undefined;) {
+    for (let lender; (lender = this.#lender) !== undefined;) {
       try {
-        await this.unlessStopped(outer.lender.lock());
-        if (outer === this.#outerRun) return;
+        await this.unlessStopped(lender.lock());
+        if (lender === this.#lender) return;
       } catch (error) {
-        if (outer === this.#outerRun || this.signal.aborted) throw error;
+        if (lender === this.#lender || this.signal.aborted) throw error;
       }
     }
     await (this.#locking ??= this.#awaitLock().finally(() => (this.#locking = null)));
@@ -133,7 +140,7 @@ export class Writer implements Lender {
 
   /** Returns null if nothing was appended, because the commit needs the lock. */
   async tryCommit({ parts, last }: Entries<object>): Promise<SqlCommandResult | null> {
-    if (parts.length > 0 || this.#outerRun !== undefined || this.host.queue.isContended) return null;
+    if (parts.length > 0 || this.#lender !== undefined || this.host.queue.isContended) return null;
     const guard = this.host.lock.newGuard();
     try {
       return await this.#send(last, { ...this.#requestOptions, [LATCH]: guard });
@@ -145,22 +152,20 @@ export class Writer implements Lender {
 
   /** @param canRelease - whether the format of the last entry has the field that releases the lock. */
   async commit({ parts, last }: Entries<object>, canRelease: boolean): Promise<SqlCommandResult> {
-    const append = async (): Promise<SqlCommandResult> => {
-      const claim = this.#request?.claim;
-      if (claim !== undefined && parts.length > 0) claim.leaseMs = LONG_LEASE_MS;
-      await sendParts(parts, (part) => this.unlessStopped(this.host.send(part, this.#requestOptions)));
-      // The lease may have run out during the upload.
-      if (claim !== undefined && parts.length > 0) await this.lock();
-      if (claim === undefined || !canRelease) return this.#send(last, this.#requestOptions);
-      claim.isCommitting = true;
-      try {
-        return await this.#send({ ...last, release: claim.id }, this.#requestOptions);
-      } finally {
-        claim.isCommitting = false;
-      }
-    };
-    const outer = this.#outerRun;
-    return outer === undefined ? this.lock().then(append) : outer.lend(this.unlessStopped(outer.lender.lock()), append);
+    await this.lock();
+    (this.#holder ?? this).hasBegunCommit = true;
+    const claim = this.#request?.claim;
+    if (claim !== undefined && parts.length > 0) claim.leaseMs = LONG_LEASE_MS;
+    await sendParts(parts, (part) => this.unlessStopped(this.host.send(part, this.#requestOptions)));
+    // The lease may have run out during the upload.
+    if (claim !== undefined && parts.length > 0) await this.lock();
+    if (claim === undefined || !canRelease) return this.#send(last, this.#requestOptions);
+    claim.isCommitting = true;
+    try {
+      return await this.#send({ ...last, release: claim.id }, this.#requestOptions);
+    } finally {
+      claim.isCommitting = false;
+    }
   }
 
   unlessStopped<T>(work: Promise<T>): Promise<T> {
