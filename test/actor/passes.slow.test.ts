@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replyCodec, requestCodec } from "@quorate/actor";
-import { QuorateError } from "@quorate/base";
+import { isLaterRefusal, QuorateError } from "@quorate/base";
 import { guardClient, NET_LIMITS } from "@quorate/net";
 import { actor, CHECK_PASS_TOPIC, serveActors } from "@quorate/sdk";
 import { ClientAccess, hashOf } from "@quorate/server/portable";
@@ -106,7 +106,7 @@ test("the pass of a removed token ends, and a caller that has a new token goes o
   remove("caller");
   await world.sleep(VERDICT_MS);
   assert.equal((await worker.send(forged())).code, "DENIED");
-  await assert.rejects(fixed(1), { code: "DENIED", outcome: "not-applied" });
+  await assert.rejects(fixed(1), (error) => isLaterRefusal(error) && error.outcome === "not-applied");
   assert.equal(await rotating(1), 3);
 });
 

@@ -316,7 +316,8 @@ function callError(call: Call, code: Code, reason: string, cause?: unknown): Quo
   const { definition, key } = call;
   const outcome = call.isInDoubt ? "unknown" : "not-applied";
   const subject = `The call to ${nameActor(definition.name, key)}`;
-  const detail = { actor: definition.name, key };
+  // The detail of the cause tells a refused client from a missing right.
+  const detail = { ...(cause instanceof QuorateError ? cause.detail : {}), actor: definition.name, key };
   if (code === "REFUSED") return refusedError(reason, subject, outcome, detail);
   return new QuorateError(code, outcome, `${subject} failed: ${reason}`, detail, null, cause);
 }
