@@ -353,7 +353,7 @@ test("a write through db within its own transaction is refused, and other caller
 
   for (const retry of [true, false]) {
     const unrelated = world.sleep(20).then(() => db.run(NOTE, [`unrelated ${retry}`]));
-    let outliving;
+    let outliving!: Promise<unknown>;
     async function work(tx) {
       assert.equal(await db.transaction(balance, { retry }), await balance(db), "a nested transaction may read");
       await deposit(tx, () => world.sleep(50));

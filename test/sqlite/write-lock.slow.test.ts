@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sqlCommand } from "../../packages/sqlite/src/index.ts";
 import { NEEDS_SQLITE } from "./stores.ts";
-import { firstValue, startReplicas } from "./virtual-replicas.ts";
+import { startReplicas } from "./virtual-replicas.ts";
 
 const SCHEMA = "CREATE TABLE notes (text); CREATE TABLE audit (text)";
 /** Its rowid makes it conflict with any other note. */
