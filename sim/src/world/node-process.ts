@@ -2,6 +2,7 @@ import { QuorateError } from "@quorate/base";
 import type { Dial } from "@quorate/client";
 import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
 import { createPeerTransportOver, type PeerTransport } from "@quorate/net";
+import { InvariantError } from "@quorate/paxos";
 import type { CoverageEvent } from "../facts/coverage.ts";
 import { CHECKPOINT_ENTRIES_MAX, dataBytesMaxOf } from "../facts/data-limits.ts";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
@@ -115,6 +116,9 @@ export class NodeProcess {
   fail(error: unknown, hook: "onFailed" | "onGroupFailed" = "onFailed"): void {
     const { cluster, supervisor, failures } = this.#machine;
     if (!(error instanceof QuorateError)) return cluster.time.onError(error);
+    // The host turns any exception of a replica into a failure. The report needs the original, with its stack.
+    const { code, cause } = error;
+    if (code === "ASSERTION" && !(cause instanceof InvariantError)) return cluster.time.onError(cause ?? error);
     if (!this.process.isAlive || supervisor.handleFailure(error)) return;
     (this.options.hooks?.[hook] ?? ((failure): unknown => failures.push(failure)))(error);
   }

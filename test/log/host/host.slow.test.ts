@@ -249,7 +249,12 @@ describe("a host whose peers the test plays", () => {
     const observer = observerOf(() => {
       throw new RangeError("a bug");
     });
-    assert.throws(() => new LoneHost().open(1, { observer }), RangeError);
+    const node = new LoneHost();
+    node.tryOpen(1, { observer });
+    assert.deepEqual(
+      node.failures.map(({ code, cause }) => [code, String(cause)]),
+      [["ASSERTION", "RangeError: a bug"]],
+    );
   });
 
   /** Tells a node that a peer has heard of one more write unit than it started with. */

@@ -132,7 +132,10 @@ function unreachableIn(answers: readonly NodeAnswer[]): readonly string[] {
     if (node !== undefined && runs(node)) return `Node ${node} answers at another address, so check this one`;
     if (node === undefined && members.length > 0 && members.every(runs))
       return "All members answer at other addresses, so check this one";
-    return 'Start its node. If it runs, check the network. If the disk is lost, follow "Replace a dead machine" in docs/operating/cluster.md';
+    return (
+      `Start its node. If ${node === undefined ? "it" : `node ${node}`} has failed, its log says why. If it runs, check the network. ` +
+      'If the disk is lost, follow "Replace a dead machine" in docs/operating/cluster.md'
+    );
   };
   return answers.flatMap(({ endpoint, node, state, why, through }) => {
     if (through !== undefined)
