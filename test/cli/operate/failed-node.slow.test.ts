@@ -16,7 +16,10 @@ function counter(isFlawed: boolean) {
     name: "counter",
     version: 1,
     initial: 0,
-    apply: (count: number) => ((hasFailed = isFlawed) ? failReplica("no space") : [count + 1, count + 1]),
+    apply(count: number) {
+      hasFailed = isFlawed;
+      return isFlawed ? failReplica("no space") : [count + 1, count + 1];
+    },
   });
   const blockAndThrow = (): never => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_300);
