@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLIENT_LIMITS } from "@quorate/client";
-import { endpointOf, NO_BYTES, scriptedClient, type ScriptedConnection, track } from "./scripted-nodes.ts";
+import {
+  clientWithSession,
+  endpointOf,
+  NO_BYTES,
+  scriptedClient,
+  type ScriptedConnection,
+  track,
+} from "./scripted-nodes.ts";
 
 const [OWN, OTHER] = [0xa, 0xb];
 const RESTORED_REVISION = 1.8e15;
@@ -94,4 +101,16 @@ test("a session is not opened at a node that has not named its cluster yet", asy
   const other = nodes.at(REPORTED).open([REPORTED]);
   await clock.settle();
   assert.deepEqual([...other.sent("open"), ...other.sent("read")], []);
+});
+
+test("after a break, a call waits for proof that nothing was rolled back, and a probe that a node keeps is repeated", async () => {
+  const { clock, call, reconnect, node: first } = await clientWithSession({}, OWN);
+  first.report({ 1: 1 });
+  const node = (await reconnect()).tell({ kind: "cluster", clusterId: OWN }).report({ 1: 1 });
+  call();
+  await clock.until(() => node.sent("read").length === 2);
+  assert.deepEqual(node.sent("call"), []);
+  node.reply(node.last("read"));
+  await clock.settle();
+  assert.equal(node.sent("call").length, 1);
 });

@@ -218,8 +218,8 @@ export class GroupClient implements Caller {
     this.#dueMs = Infinity;
     const deadlineMs = this.#requests.advance(nowMs);
     this.#watches.advance();
-    const { refusals, replicas } = this.links;
-    const retryTimes = this.isWaiting ? [refusals.pausedToMs, replicas.nextUseMs(nowMs)] : [];
+    const { refusals, replicas, calls } = this.links;
+    const retryTimes = this.isWaiting ? [refusals.pausedToMs, replicas.nextUseMs(nowMs), ...calls.hedgeTimes] : [];
     // Requests that cannot be sent yet have scheduled another run for now. Ignore it, because they
     // can only be sent at one of these times, or when a connection opens.
     return Math.min(deadlineMs, ...[this.#dueMs, ...retryTimes].filter((atMs) => atMs > nowMs));

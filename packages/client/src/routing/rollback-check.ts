@@ -11,6 +11,7 @@
  * - A client that stays connected, or has seen no revision of the group, sends no probe.
  * - Only a linearizable read counts as proof, so a node that lags or was wiped never does.
  */
+import type { Clock } from "@quorate/base";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Endpoints } from "../connections/endpoints.ts";
 import type { Link } from "../connections/link.ts";
@@ -18,7 +19,20 @@ import { isUnanswerable, type ProbeAnswer, revisionProbe, sendProbe } from "../c
 import type { Refusals } from "../connections/refusals.ts";
 import type { CallLinks } from "./call-links.ts";
 
+/** A follower keeps a read that it has forwarded to a dead leader for a while, even if it knows the next one. So probes are hedged. */
+const HEDGE = { afterMs: 50, probesMax: 16 };
+
+/** The unanswered probes on one link. */
+interface Probes {
+  count: number;
+  /** When the next one may be sent. */
+  hedgeMs: number;
+  /** Whether a request for the leader waits for them. */
+  isAwaited: boolean;
+}
+
 export interface RollbackCheckOptions {
+  readonly clock: Clock;
   readonly group: number;
   readonly endpoints: Endpoints;
   readonly refusals: Refusals;
@@ -32,8 +46,7 @@ export class RollbackCheck implements CallLinks {
   readonly #options: RollbackCheckOptions;
   /** The last contact in which the group is known to have all that the client has seen. */
   #checkedContact: number;
-  /** The links with an unanswered probe, and whether a request for the leader waits for it. */
-  readonly #probed = new Map<Link, boolean>();
+  readonly #probed = new Map<Link, Probes>();
   /** The link of a watch or read whose node has not named its cluster yet. */
   #unintroduced: Link | null = null;
 
@@ -45,15 +58,21 @@ export class RollbackCheck implements CallLinks {
   choose(): Link | null {
     const link = this.#options.calls.choose();
     if (link === null || this.#isChecked(link)) return link;
-    this.#probe(link);
-    this.#probed.set(link, true);
+    const probes = this.#probed.get(link);
+    const mustWait = probes !== undefined && this.#options.clock.nowMs() < probes.hedgeMs;
+    (mustWait ? probes : this.#probe(link)).isAwaited = true;
     return null;
+  }
+
+  /** The times at which `choose` must be called again, if requests still wait. */
+  get hedgeTimes(): readonly number[] {
+    return [...this.#probed.values()].map(({ hedgeMs }) => hedgeMs);
   }
 
   /** Must be called with the link of each watch, and of each read that any replica may answer. */
   noteUse(link: Link): void {
     if (link.clusterId === null) this.#unintroduced = link;
-    else if (!this.#isChecked(link)) this.#probe(link);
+    else if (!this.#isChecked(link) && !this.#probed.has(link)) this.#probe(link);
   }
 
   /** Must be called after a node has named its cluster. */
@@ -84,22 +103,25 @@ export class RollbackCheck implements CallLinks {
     return contact <= this.#checkedContact;
   }
 
-  #probe(link: Link): void {
-    if (this.#probed.has(link)) return;
-    this.#probed.set(link, false);
-    const { group, endpoints, wakeAt } = this.#options;
+  #probe(link: Link): Probes {
+    const { clock, group, endpoints, wakeAt } = this.#options;
+    const probes = this.#probed.get(link) ?? { count: 0, hedgeMs: 0, isAwaited: false };
+    this.#probed.set(link, probes);
+    probes.count += 1;
+    probes.hedgeMs = probes.count < HEDGE.probesMax ? clock.nowMs() + HEDGE.afterMs : Infinity;
     const { contact } = link;
     const seenRevision = this.#options.seenRevision();
     sendProbe(link, revisionProbe({ group, passOn: this.passesOn(link) }), (answer) => {
-      const isAwaited = this.#probed.get(link) === true;
-      this.#probed.delete(link);
+      probes.count -= 1;
+      if (probes.count === 0) this.#probed.delete(link);
       if (answer?.kind === "reply" && answer.revision < seenRevision)
         endpoints.handleRollback({ clusterId: link.clusterId!, group, seenRevision, contact });
       else if (answer?.kind === "reply" || isUnanswerable(answer))
         this.#checkedContact = Math.max(this.#checkedContact, contact);
-      else if (isAwaited) this.#handleFailure(link, answer);
+      else if (probes.isAwaited && contact > this.#checkedContact) this.#handleFailure(link, answer);
       wakeAt(0);
     });
+    return probes;
   }
 
   /** The probe searches for the leader in place of the requests that wait for it. */
