@@ -161,8 +161,11 @@ export class Mistakes {
     this.#truth.push("after the repair");
     const place = await bad.call(this.#truth.at(-1), PATIENT).catch((error) => assert.equal(error.code, "RESULT_LOST"));
     assert.equal(place ?? this.#truth.length, this.#truth.length);
-    const copy = await this.#client.tenants(`log.${this.#log}`).at("snapshots").range({ prefix: "aside/" }, PATIENT);
-    assert.match(copy.entries.map(({ text }) => text).join(""), /rotten/u, "the wrong data are not set aside");
+    const keys = this.#client.tenants(`log.${this.#log}`).at("snapshots");
+    let copy = "";
+    for await (const { text } of keys.scan({ prefix: "aside/" }, { ...PATIENT, allowMixedRevisions: true }))
+      copy += text;
+    assert.match(copy, /rotten/u, "the wrong data are not set aside");
     await this.#outrun(majority[0]);
     await this.#requireTruth(await this.#start());
   }
