@@ -166,11 +166,11 @@ export class Phases {
     const freeDisk = fillDiskOf(world, leader, client, mustHandOver);
     await this.#runUntil(time.nowMs + FILLED_MS_MAX, () => leader.staysFull || !mustHandOver());
     await this.#await("K7", () =>
-      leader.staysFull && mustHandOver()
+      leader.isDiskFull && mustHandOver()
         ? `node ${leader.id} leads with a full disk, but must hand over: ${describeNode(world, leader)}`
         : "",
     );
-    if (leader.staysFull && !mustHandOver()) world.coverage.hit("leader with a full disk handed over");
+    if (leader.isDiskFull && !mustHandOver()) world.coverage.hit("leader with a full disk handed over");
     freeDisk();
     this.#dense.watchTransfers(true);
   }

@@ -93,12 +93,12 @@ export class VirtualNode implements End {
     return isServing(MAIN_GROUP) && hasAll();
   }
 
-  /** Whether the process has noticed that the disk is full. */
   /** Whether the disk is full, and checkpoints will not change that. */
   get staysFull(): boolean {
     return this.running?.node.host!.status().diskShortage?.isPassing === false;
   }
 
+  /** Whether the process has noticed that the disk is full. */
   get isDiskFull(): boolean {
     return this.running?.node.host!.status().diskFull ?? false;
   }

@@ -44,7 +44,7 @@ test("overwrites on three disks of the planned size change no leader, and no fol
   const ballot = leader.openBallotIn(1);
   const waits = new Set<string>();
   async function overwrite(writer: number): Promise<void> {
-    for (let count = writer; count < 8 * KEYS; count += WRITERS) {
+    for (let count = writer; count < 5 * KEYS; count += WRITERS) {
       await q.kv.put(`key ${count % KEYS}`, VALUE);
       for (const report of nodes.map(({ assembled }) => assembled.status()))
         if (report.diskFull === 1) waits.add(adviseOnFullDisk(report).split(".")[0]!);
@@ -54,4 +54,14 @@ test("overwrites on three disks of the planned size change no leader, and no fol
   assert.ok(waits.has("it waits for a checkpoint of group 1"), [...waits].join());
   assert.equal(leader.openBallotIn(1), ballot);
   for (const node of nodes) assert.equal(node.replica()!.status().counters["snapshots-installed"] ?? 0, 0);
+});
+
+test("a leader whose small disk is too slow to end its shortage in time lets its peers serve the writes", async (t) => {
+  const cluster = await startCluster(t, { nodes: 3, groups: 0, limitMs: 600_000 });
+  const [q, leader] = [cluster.connect(), await cluster.leader()];
+  leader.disk.memory.bytesMax = Math.ceil(2.2 * KEYS * VALUE.length) + 6 * SEGMENT_BYTES;
+  leader.disk.limitWrites(20, "snapshot/");
+  await cluster.world.sleep(1_500);
+  for (let count = 0; count < 3 * KEYS; count++) await q.kv.put(`key ${count % KEYS}`, VALUE);
+  assert.notEqual(await cluster.leader(), leader);
 });

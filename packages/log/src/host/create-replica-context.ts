@@ -1,6 +1,6 @@
 import { LogRetention } from "../replica/context/log-retention.ts";
 import type { ReplicaContext } from "../replica/context/replica-context.ts";
-import { NO_SHORTAGE, type Shortage } from "../shortage.ts";
+import { isLasting, NO_SHORTAGE, type Shortage } from "../shortage.ts";
 import type { GroupsContext } from "./groups-context.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { Identity } from "./identity.ts";
@@ -101,6 +101,7 @@ function createRetention(
     store,
     totalSnapshotBytes: context.wholeSnapshotBytes,
     isDiskFull: () => wal.isDiskFull || context.space.isFull || context.space.account.bytesToRegain > 0,
+    hasLastingShortage: (peer) => isLasting(context.space.shortage) || isLasting(context.directory.diskOf(peer)),
     awaitedMembers: () => (context.pressure().mayHoldEntries && !wal.hasDamagedSegment ? otherMembers() : []),
   });
 }

@@ -15,6 +15,7 @@ class Bench {
   awaited: number[] = [];
   totalSnapshotBytes = 0;
   diskFull = false;
+  isLasting = true;
   readonly held = new LogRetention({
     log: { trim: (base) => this.cuts.push(base), liveBytes: 0 },
     limits: LOG_LIMITS,
@@ -23,6 +24,7 @@ class Bench {
     awaitedMembers: () => this.awaited,
     totalSnapshotBytes: () => this.totalSnapshotBytes,
     isDiskFull: () => this.diskFull,
+    hasLastingShortage: () => this.isLasting,
   });
 
   checkpoint(slot: number): void {
@@ -192,4 +194,14 @@ it("a checkpoint from before a snapshot from a peer cuts nothing afterwards", ()
   bench.held.snapshotInstalled(50, FORMED);
   bench.held.turn(1);
   assert.deepEqual(bench.cuts, [50]);
+});
+
+it("in a passing shortage, a trim waits two seconds for a peer that fetches entries", () => {
+  const bench = Object.assign(new Bench(), { diskFull: true, isLasting: false });
+  bench.held.keepAbove(2, 10);
+  bench.checkpoint(20);
+  bench.held.turn(1_999);
+  assert.deepEqual(bench.cuts, []);
+  bench.held.turn(2_000);
+  assert.deepEqual(bench.cuts, [20]);
 });

@@ -191,10 +191,10 @@ test("a node avoids leading while its disk is full, and as leader tries to hand 
   assert.deepEqual(turn(2_030), ["avoids,to 2", 3_030]);
 });
 
-test("a leader whose shortage passes stays, unless it alone has delayed writes for half a minute", () => {
+test("a leader whose shortage passes stays, unless it alone has delayed writes for four seconds", () => {
   const [alone, withPeer] = [startPolicy([], [1]), startPolicy([], [1, 2])];
-  assert.deepEqual([alone.turn(0), alone.turn(29_999)].flat(), ["", 30_000, "", 30_000]);
-  assert.equal(alone.turn(30_000)[0], "avoids,to 2");
+  assert.deepEqual([alone.turn(0), alone.turn(3_999)].flat(), ["", 4_000, "", 4_000]);
+  assert.equal(alone.turn(4_000)[0], "avoids,to 2");
   assert.deepEqual([withPeer.turn(0), withPeer.turn(60_000)].flat(), ["", Infinity, "", Infinity]);
 });
 

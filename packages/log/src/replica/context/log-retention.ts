@@ -14,6 +14,8 @@ export interface LogRetentionContext {
   totalSnapshotBytes(): number;
   /** Whether the disk is full, or too small for the present log. */
   isDiskFull(): boolean;
+  /** Whether the disk of this node or of `peer` is full, and checkpoints will not change that. */
+  hasLastingShortage(peer: number): boolean;
   /** The other members, if the node has memory for more entries. Otherwise none. */
   awaitedMembers(): readonly number[];
 }
@@ -24,6 +26,11 @@ const CHECK_MS = 100;
 const AWAITED_CHECK_MS = 1_000;
 /** How long a trim waits for such members. Enough for a restart or an upgrade of a node. */
 const AWAIT_MS = 300_000;
+/**
+ * On a full disk, a trim waits only this long for a peer that fetches entries. That peer is usually just ending a passing
+ * shortage of its own, and would otherwise need the whole state.
+ */
+const FULL_DISK_HOLD_MS = 2_000;
 /** Nodes that have stopped together start within this time of each other. */
 const RESTART_MS = 30_000;
 
@@ -154,15 +161,16 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
   #trimLog(): void {
     const last = this.#pendingTrims.at(-1);
     if (last === undefined) return;
-    const { limits, log } = this.#context;
+    const { limits, log, isDiskFull, hasLastingShortage } = this.#context;
     const slotMin = this.#isOverLimit() ? last.slot : last.slot - limits.heldEntriesMax;
+    const isInGrace = isDiskFull() && this.#nowMs < this.#pendingTrims[0]!.sinceMs + FULL_DISK_HOLD_MS;
     for (const [node, { slot }] of this.#requested) {
-      if (slot >= slotMin) continue;
+      if (slot >= slotMin || (isInGrace && !hasLastingShortage(node))) continue;
       this.#requested.delete(node);
       this.earlyTrimCount += 1;
     }
-    const holds = [...this.#requested.values(), ...this.#listAwaited()];
-    const slots = holds.filter(({ slot, endMs }) => slot >= slotMin && this.#nowMs <= endMs).map(({ slot }) => slot);
+    const holds = [...this.#requested.values(), ...this.#listAwaited().filter(({ slot }) => slot >= slotMin)];
+    const slots = holds.filter(({ endMs }) => this.#nowMs <= endMs).map(({ slot }) => slot);
     const trimToSlot = Math.min(last.slot, ...slots);
     const count = this.#pendingTrims.filter(({ slot }) => slot <= trimToSlot).length;
     if (count === 0) return;

@@ -1,6 +1,6 @@
 import type { SupportedMachine } from "@quorate/machine";
 import type { Member, Sender } from "@quorate/paxos";
-import { reaches } from "../../shortage.ts";
+import { reaches, type Shortage } from "../../shortage.ts";
 import type { Announcement } from "../../transport/transport.ts";
 
 /** A peer's process, and what it has announced about itself. */
@@ -69,6 +69,10 @@ export class PeerDirectory {
   /** Whether this node's log takes no entries, and its own checkpoints may never change that. */
   get isOwnDiskStuck(): boolean {
     return this.#ownAnnouncement.logExhausted === true && reaches(this.#ownAnnouncement.disk, "overdrawn");
+  }
+
+  diskOf(peer: number): Shortage | undefined {
+    return this.#peers.get(peer)?.announcement.disk;
   }
 
   receive(from: Sender, announcement: Announcement): void {

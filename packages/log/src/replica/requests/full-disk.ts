@@ -12,8 +12,11 @@ const HANDOVER_RETRY_MS = 1_000;
  * must wait for disk space, instead of being sent to another leader.
  */
 const HANDOVER_ATTEMPTS_MAX = 3;
-/** A leader whose passing shortage has delayed writes for this long, although its peers had space, no longer trusts it to pass. */
-const PASSING_MS_MAX = 30_000;
+/**
+ * A leader whose passing shortage has delayed writes for this long, although its peers had space, hands over after all.
+ * That leaves time for the retries of a client with the default timeout.
+ */
+const PASSING_MS_MAX = 4_000;
 
 const WORST_FIRST = ["overdrawn", "strained", "full", "low"] as const;
 
