@@ -29,7 +29,7 @@ test("a client refuses too many values without a node, and the same data passes 
   const numbers = new Int16Array(7_000).fill(1000);
   assert.equal(await room.call(numbers), numbers.length);
   const list = sparseObjects(7_000);
-  assert.equal(await room.call(list.slice(0, 3_500)), 3_500);
+  assert.equal(await room.call(list.slice(0, 3_000)), 3_000);
   await assert.rejects(
     q.transact((tx) => tx.in(room).call(list)),
     TOO_MANY,

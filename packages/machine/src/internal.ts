@@ -205,7 +205,7 @@ export {
   routeOf,
 } from "./system/effects/messages.ts";
 export { isInLongExchange, waitingLaneOf } from "./system/effects/next-effects.ts";
-export { CALL_EFFECTS_MAX, CallRoom, jobCodec, needsOf } from "./rooms/reducer/room.ts";
+export { CALL_EFFECTS_MAX, CallRoom, EFFECT_BYTES_MAX, jobCodec, needsOf } from "./rooms/reducer/room.ts";
 export { decodeSealed, decodeSealedItems, encodeSealed } from "./rooms/state/state-codec.ts";
 export { Chunked, ContainerBuilder, containerKindOf, expand, trimSharedChunks } from "./rooms/state/chunked.ts";
 export { decodeChunked, encodeChunked } from "./rooms/state/chunked-codec.ts";

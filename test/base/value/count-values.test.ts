@@ -24,7 +24,7 @@ test("a value counts by the memory that it takes, not by its bytes", () => {
     { value: new Uint8Array(1_000_000).fill(0xa0), count: 8 },
     { value: new Float64Array(100_000), count: 8 },
     { value: [new Date(0), new Set([1]), new Map([["1000", 1]])], count: 2 + 8 + 9 + 10 },
-    { value: { 1000: 0 }, count: 4 + 150 },
+    { value: { 1000: 0 }, count: 4 + 300 },
     { value: { 2030: 0 }, count: 4 },
     {
       value: PersistentMap.from<string, unknown>([

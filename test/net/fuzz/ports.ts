@@ -35,8 +35,9 @@ const BLOATED_BYTES_MIN = 10_000;
 
 /** Returns a request with too many values, or a message that has them itself. */
 function bloatedMessage(random: (below: number) => number): Uint8Array {
-  const filler = FILLERS[random(FILLERS.length)];
   const way = Object.values(WAYS_IN)[random(Object.keys(WAYS_IN).length + 1)];
+  // The last filler is so dense that a room could send it, and such effects must pass.
+  const filler = FILLERS[random(FILLERS.length - (way === WAYS_IN["an effect"] ? 1 : 0))];
   return way === undefined
     ? listOf(filler, 3 * VALUES_MAX)
     : encodeClientFrames([way(filler, VALUES_MAX + 1 + random(1_000))]);

@@ -24,6 +24,11 @@ for (const [way, frameWith] of Object.entries(WAYS_IN)) {
   });
 }
 
+test("no effect that a room can send is refused", async () => {
+  const frame = WAYS_IN["an effect"]!({ 1000: 0 });
+  assert.deepEqual(await send([frame]), { answers: [], passed: 1 });
+});
+
 test("a typed array passes whatever its bytes spell, but no query or watch above 4 MiB does", async () => {
   assert.equal((await send([frameOf("call", 1, { command: encodeCbor(listOf({})) })])).passed, 1);
   const large = encodeCbor(new Uint8Array(4 << 20));

@@ -3,7 +3,7 @@
  * not protect the heap of a node.
  *
  * A value that takes more memory than a short string counts several times. Then no message within `VALUES_MAX` takes
- * more than about 80 MB when it is decoded.
+ * more than about 50 MB when it is decoded.
  *
  * Invariants:
  * - The count ends only at bytes that both decoders refuse. So it includes whatever they would create until then.
@@ -16,8 +16,8 @@ import { VALUE_DEPTH_MAX } from "./flaws.ts";
 
 /** The most values in one request. */
 export const VALUES_MAX = 1_048_576;
-/** No byte counts more than 32 times, so a message of this size is within `VALUES_MAX`. */
-export const UNCOUNTED_BYTES_MAX = 32_768;
+/** No byte counts more than 64 times, so a message of this size is within `VALUES_MAX`. */
+export const UNCOUNTED_BYTES_MAX = 16_384;
 
 /** For an array or a plain object, without its entries. */
 const CONTAINER_WEIGHT = 2;
@@ -29,7 +29,7 @@ const STATE_PRIMITIVE_WEIGHT = 1 / 4;
  * V8 keeps the integer keys of an object in an array, unless that would get a gap of `gapMax`, or be sparse and longer
  * than `lengthMax`. So `{ 1000: 0 }` takes 12 KB.
  */
-const SPARSE = { gapMax: 1_024, lengthMax: 5_000, digitsMax: 4, slotsPerValue: 10 };
+const SPARSE = { gapMax: 1_024, lengthMax: 5_000, digitsMax: 4, slotsPerValue: 5 };
 const DIGIT_ZERO = 0x30;
 /** The size of a number in the pages of a `PersistentMap` (see `map/blocks.ts`). */
 const PAGE_NUMBER_BYTES = 8;

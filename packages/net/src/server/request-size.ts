@@ -10,6 +10,7 @@ import {
   COMMIT_ADDRESS,
   commitRequests,
   decodeQueryWatch,
+  EFFECT_BYTES_MAX,
   EFFECTS_MACHINE,
   effectsCommands,
   innerOfEffect,
@@ -69,7 +70,9 @@ function listCarried(frame: FrameWithPayload): readonly Uint8Array[] {
 
 function listInner(machine: string, command: Uint8Array): readonly { readonly command: Uint8Array }[] {
   if (machine === RANGES_MACHINE) return innerOfTransaction(rangesCommands.decode(command));
-  if (machine === EFFECTS_MACHINE) return innerOfEffect(effectsCommands.decode(command));
+  // An effect that a room has sent is stored already, and a refusal would block its channel.
+  if (machine === EFFECTS_MACHINE)
+    return innerOfEffect(effectsCommands.decode(command)).filter((inner) => inner.command.length > EFFECT_BYTES_MAX);
   if (machine !== COMMIT_ADDRESS) return [];
   const request = commitRequests.decode(command);
   if (request.kind !== "commit") return [];

@@ -23,7 +23,7 @@ import { findJsonChange } from "../old-logs/strict-jobs.ts";
 type Log = LogServices & Pick<MachineContext, "logVersion">;
 
 /** These limits decide results, so they must be the same in all releases. */
-const EFFECT_BYTES_MAX = 32 << 10;
+export const EFFECT_BYTES_MAX: number = 32 << 10;
 export const CALL_EFFECTS_MAX = 1_000;
 const KEY_LENGTH_MAX = 512;
 const MACHINE_NAME = /^[^@\uD800-\uDFFF]+$/u;
