@@ -247,8 +247,15 @@ for (const [name, { onReplica }] of Object.entries(ORMS)) {
   });
 
   test(`with ${name}, a write through db or an ignored pragma fails its transaction`, NEEDS_SQLITE, async (t) => {
-    const [db] = (await startReplicas(t, SCHEMA)).replicas;
+    const {
+      replicas: [db],
+      world,
+    } = await startReplicas(t, SCHEMA);
     const orm = onReplica(db);
+    const unawaited = orm.transaction(() => world.sleep(500));
+    await world.sleep(200);
+    await Promise.all([unawaited, orm.run(ADD), db.run(ADD)]);
+    assert.equal(await firstValue(db, READ), 2, "the caller of a running transaction is outside it");
     await assert.rejects(
       orm.transaction(() => db.run(ADD)),
       { code: "BAD_OPTION", message: /Write through tx/u },
