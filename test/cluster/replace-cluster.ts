@@ -27,7 +27,7 @@ export async function backUp(cluster: VirtualCluster): Promise<(name?: string, w
   const read = await openBackup(await saveBackup(operator, clock, cluster.endpoints, LIMIT.timeoutMs, false), clock);
   await operator.close();
   const groupCount = cluster.groups.length - 1;
-  return async (name = cluster.name, wallMs = undefined) => {
+  return async (name = cluster.name, wallMs?: number) => {
     const { nodes, time, world } = cluster;
     for (const node of nodes) node.wipe();
     await world.sleep(100);
