@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queue, typed } from "@quorate/app";
-import { JobKeys } from "@quorate/kv";
+import { QuorateError } from "@quorate/base";
+import { dueMark, JobKeys, jobName, kvCodecs, operation } from "@quorate/kv";
 import { jobQueue } from "../../../packages/sdk/src/recipes/index.ts";
 import { startCluster, type VirtualClient } from "../../cluster/virtual-cluster.ts";
 
@@ -172,3 +173,71 @@ for (const fault of ["stop", "end"] as const)
       await untilRuns(1, 1_500);
     }
   });
+
+/** Adds jobs that are due in an hour, half of them by a date. The last ones are due after `soonMs` instead. */
+async function addReminders(q: VirtualClient, count: number, soonMs: readonly number[]): Promise<void> {
+  const nowMs = Math.ceil(q.process.clock.wallMs());
+  const operations = Array.from({ length: count }, (_, index) => {
+    const name = jobName(index + 1);
+    const afterMs = soonMs[count - 1 - index];
+    const mark =
+      afterMs === undefined && index % 2 === 0
+        ? operation.put(KEYS.takenKey(name), "delayed", { ttlMs: HOUR_MS })
+        : operation.put(KEYS.takenKey(name), dueMark(nowMs + (afterMs ?? HOUR_MS)));
+    return [operation.put(KEYS.jobKey(name), afterMs === undefined ? '"reminder"' : '"quick"'), mark];
+  });
+  while (operations.length > 0)
+    await q.kv
+      .transaction()
+      .do(...operations.splice(0, 300).flat())
+      .commit();
+  await q.kv.put(KEYS.counter, String(count));
+}
+
+test("what a worker reads does not grow with the jobs that are due later", async (t) => {
+  const countBytes = async (reminders: number): Promise<number> => {
+    const { cluster, q, jobs, work, untilRuns } = await start(t);
+    await addReminders(q, reminders, [1_000, 2_000]);
+    const worker = cluster.connect();
+    const read = t.mock.method(worker.client, "read");
+    work({}, worker);
+    await jobs.add("quick");
+    await untilRuns(3, 3_000);
+    const replies = await Promise.all(read.mock.calls.map(({ result }) => result));
+    return replies.reduce((sum, { bytes }) => sum + bytes.length, 0);
+  };
+  const [few, many] = [await countBytes(300), await countBytes(1_500)];
+  assert.ok(few > 0 && many < 1.2 * few, `${few} and ${many} bytes`);
+});
+
+for (const code of ["BAD_COMMAND", "DENIED"] as const)
+  test(`if a node answers the query about a queue with ${code}, as 0.8.0 does, a worker scans the keys`, async (t) => {
+    const { cluster, q, jobs, runs, work, untilRuns } = await start(t);
+    await addReminders(q, 20, [1_000, 2_000]);
+    await jobs.add("quick");
+    const worker = cluster.connect();
+    const read = worker.client.read.bind(worker.client);
+    t.mock.method(worker.client, "read", (machine, query, options) =>
+      machine === "kv" && kvCodecs.query.decode(query).kind === "queue"
+        ? Promise.reject(new QuorateError(code, "not-applied", "unknown query"))
+        : read(machine, query, options),
+    );
+    work({}, worker);
+    await untilRuns(3, 3_000);
+    assert.ok(runs.every(({ data }) => data === "quick"));
+  });
+
+test("a failed job that is put back still keeps the next job of its key waiting", async (t) => {
+  const { world, jobs, runs, work, untilRuns } = await start(t);
+  work({ attemptsMax: 1, concurrency: 2 });
+  await jobs.add("first", { key: "a" });
+  await untilRuns(1, 500);
+  runs[0].fail();
+  await world.until(() => jobs.retryFailed());
+  await untilRuns(2, 500);
+  await jobs.add("second", { key: "a" });
+  await world.sleep(1_000);
+  assert.equal(runs.length, 2);
+  runs[1].end();
+  await untilRuns(3, 500);
+});

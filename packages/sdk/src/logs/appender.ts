@@ -12,7 +12,7 @@
  * - When a batch is sent, each earlier one is in the log, or can never get there.
  * - An unknown outcome names the only request that may still append the entry. A request appends all its entries or none.
  */
-import { hasCode, Knob, QuorateError, type RequestId } from "@quorate/base";
+import { createSortedMap, hasCode, Knob, QuorateError, type RequestId, type SortedMap } from "@quorate/base";
 import { limitCall, pause } from "@quorate/client";
 import { APPENDED_ENTRIES_MAX } from "@quorate/kv";
 import type { CallOptions, Reply, Settled } from "@quorate/machine";
@@ -77,9 +77,8 @@ interface Doubt {
 export class Appender implements KnownEnd {
   known = 0;
   readonly #log: StoredLog;
-  /** In the order of their calls. */
-  #waiting = new Set<Append>();
-  #isSorted = true;
+  /** By sequence number, which is the order of their calls. */
+  readonly #waiting: SortedMap<number, Append> = createSortedMap((one, other) => one - other);
   #nextSequence = 0;
   /** The sequence numbers that are reserved, in ascending order. */
   readonly #reserved = new Set<number>();
@@ -132,7 +131,7 @@ export class Appender implements KnownEnd {
       const endMs = clock.nowMs() + (timeoutMs || Infinity);
       const sequence = this.#takeSequence(reservation);
       const append: Append = { sequence, entry, conditions, endMs, hasSignal: signal !== undefined, resolve, reject };
-      this.#waiting.add(append);
+      this.#waiting.set(sequence, append);
       stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => this.#giveUp(append, code, why));
     });
     if (!this.#isSending) void this.#sendAll();
@@ -141,7 +140,6 @@ export class Appender implements KnownEnd {
 
   #takeSequence(reservation: Reservation | undefined): number {
     if (reservation === undefined) return this.#nextSequence++;
-    this.#isSorted = false;
     reservation.cancel();
     return reservation.sequence;
   }
@@ -149,7 +147,7 @@ export class Appender implements KnownEnd {
   #giveUp(append: Append, code: "DEADLINE" | "ABORTED", why: string): void {
     const request = this.#doubt?.open.delete(append) === true ? this.#doubt.request : null;
     const isSent = request !== null;
-    if (!isSent && !this.#waiting.delete(append)) {
+    if (!isSent && !this.#waiting.delete(append.sequence)) {
       // Its limit may fire just after its result.
       if (this.#batch?.appends.includes(append) !== true) return;
       append.giveUp = () => this.#giveUp(append, code, why);
@@ -210,10 +208,8 @@ export class Appender implements KnownEnd {
 
   /** Yields the waiting appends that no reservation precedes. */
   *#ready(): Generator<Append, void> {
-    if (!this.#isSorted) this.#waiting = new Set([...this.#waiting].sort((a, b) => a.sequence - b.sequence));
-    this.#isSorted = true;
     const [firstReserved = Infinity] = this.#reserved;
-    for (const append of this.#waiting) {
+    for (const append of this.#waiting.values()) {
       if (append.sequence > firstReserved) return;
       yield append;
     }
@@ -238,9 +234,9 @@ export class Appender implements KnownEnd {
         countMax = Math.min(countMax, KEYED_BATCH_MAX);
       }
       if (batch.length >= countMax || (batch.length > 0 && bytes > this.#batchBytesMax)) break;
-      this.#waiting.delete(append);
       batch.push(append);
     }
+    for (const { sequence } of batch) this.#waiting.delete(sequence);
     return batch;
   }
 
@@ -292,9 +288,10 @@ export class Appender implements KnownEnd {
   }
 
   #putBack(appends: readonly Append[]): void {
-    this.#waiting = new Set([...appends, ...this.#waiting]);
+    for (const append of appends) this.#waiting.set(append.sequence, append);
     for (const append of appends) append.giveUp?.();
-    this.#nextCountMax = appends.filter((append) => this.#waiting.has(append)).length || APPENDED_ENTRIES_MAX;
+    this.#nextCountMax =
+      appends.filter(({ sequence }) => this.#waiting.get(sequence) !== undefined).length || APPENDED_ENTRIES_MAX;
   }
 
   /** Returns the index of the last entry, or why nothing was written. */
