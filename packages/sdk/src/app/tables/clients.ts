@@ -163,7 +163,7 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
       // One write prepares the tenant, after which each of the others is a single command.
       const goal = goalOf(tenant, "first write");
       if (!preparations.isRunning(goal)) return preparations.share(goal, writeSlowly());
-      await preparations.wait(goal, options);
+      await preparations.outlast(goal, options);
       if ((await sendWrite(tenant, recordKey, write)) !== "written") await writeSlowly();
     },
     nextNumber: () => inTransaction((records) => records.nextNumber()),

@@ -14,11 +14,13 @@ type Ending = PromiseSettledResult<unknown>;
 export class Preparations {
   readonly #clock: Pick<Clock, "after">;
   readonly #waitMs: number;
+  readonly #defaultTimeoutMs: number;
   readonly #running = new Map<string, Promise<Ending>>();
   readonly #announced = new WeakSet<Promise<unknown>>();
 
   constructor(clock: Pick<Clock, "after">, defaultTimeoutMs: number) {
     this.#waitMs = Math.min(defaultTimeoutMs, WAIT_MS_DEFAULT);
+    this.#defaultTimeoutMs = defaultTimeoutMs;
     this.#clock = clock;
   }
 
@@ -54,6 +56,14 @@ export class Preparations {
     // Without a reason, each call would create an error with a stack.
     stop.abort(null);
     return ending;
+  }
+
+  /**
+   * Like `wait`, but for the caller's whole time limit. The work may be queued behind the requests of all its waiters. If
+   * these gave up early, each would begin a transaction that conflicts with all others.
+   */
+  outlast(goal: string, options: CallOptions): Promise<Ending | null> {
+    return this.wait(goal, { ...options, timeoutMs: (options.timeoutMs ?? this.#defaultTimeoutMs) || Infinity });
   }
 
   #announce(goal: string, work: Promise<unknown>): void {
