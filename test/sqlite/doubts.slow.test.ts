@@ -34,7 +34,8 @@ async function start(t) {
 
 test("an unverified file answers nothing, and each outvoted one is kept and replaced", NEEDS_SQLITE, async (t) => {
   const { replicas, open, tamper, readCopies } = await start(t);
-  let [a, , c] = replicas;
+  const [a] = replicas;
+  let c = replicas[2];
   for (const cents of [9000, 8000]) {
     await tamper(c, cents);
     let store;
@@ -102,6 +103,22 @@ test("the engine names its Node, and calls of 0.8.0 with the same SQLite replay 
   for (const db of [old, ...replicas]) await db.close();
   assert.equal(await firstValue(await open("fresh"), CENTS), 70);
   assert.deepEqual(warnings, []);
+});
+
+test("a lone replica rebuilds its file from the log after an update of Node", NEEDS_SQLITE, async (t) => {
+  const { replicas, open } = await start(t);
+  for (const db of replicas) await db.close();
+  const old = await open("old", (store) => {
+    const versions = store[STORE_VERSIONS];
+    // Like most calls of a busy database, these get no hash.
+    return { ...store, [STORE_VERSIONS]: { ...versions, engine: `${versions.engine}-1`, planNext: () => undefined } };
+  });
+  await old.run("INSERT INTO t VALUES (random()), (datetime('now', 'subsec')), ('' || (0.1 + 0.2))");
+  await assert.rejects(old.run("INSERT INTO missing VALUES (1)"), { code: "REFUSED" });
+  await old.transaction(async (tx) => tx.run("INSERT INTO t VALUES (?)", [(await firstValue(tx, CENTS)) / 3]));
+  const { rows } = await old.read(CENTS);
+  await old.close();
+  assert.deepEqual((await (await open("fresh")).read(CENTS)).rows, rows);
 });
 
 test("a text with a NUL, and a seed from a missing file, are refused", NEEDS_SQLITE, async (t) => {

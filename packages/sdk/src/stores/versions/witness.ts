@@ -41,6 +41,11 @@ export class Witness {
     this.#versions = parts.store.versions!;
     this.#lineage = lineage;
     this.#reporter = reporter;
+    let repairCount = 0;
+    parts.standing.onChange(() => {
+      if (this.#isRefuted || repairCount !== parts.standing.repairCount) this.#dropOutcomes();
+      repairCount = parts.standing.repairCount;
+    });
   }
 
   /** Must follow the first report, so that of two replicas that start together, one sees the other. */
@@ -92,6 +97,8 @@ export class Witness {
   /** Writes the unpublished outcomes, and never rejects. Outcomes that the cluster refuses are dropped. */
   publish(keys: StoreKeys = this.#parts.keys): Promise<void> {
     this.#lastPublication = this.#lastPublication.then(async () => {
+      // They are kept for the acquittal, because no other replica may have them.
+      if (this.#parts.standing.isInDoubt) return;
       await Promise.all([...this.#unpublished].map(([key, page]) => this.#write(keys, key, page)));
     });
     return this.#lastPublication;
@@ -118,8 +125,18 @@ export class Witness {
   }
 
   #isWitnessOf(entry: StoredEntry): boolean {
-    if (this.#parts.standing.isInDoubt || !this.#reporter.hasJoined) return false;
+    if (this.#isRefuted || !this.#reporter.hasJoined) return false;
     return entry.index > this.#replaysTo && engineOf(entry) === this.#versions.engine;
+  }
+
+  get #isRefuted(): boolean {
+    const { name } = this.#parts.standing;
+    return name === "contested" || name === "outvoted";
+  }
+
+  #dropOutcomes(): void {
+    this.#unpublished.clear();
+    this.#current = { key: "", page: {} };
   }
 
   #chargeSample(): void {
