@@ -202,7 +202,13 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
     const worker = await serveActors(connect(), [served], { url: "http://127.0.0.1:" + port });
     createServer(worker.handler).listen(port, "127.0.0.1");`,
   },
-  "reference/api/actors 1": { edit: { why: "its port may be taken", from: "listen(8080", to: "listen(0" } },
+  "reference/api/actors 1": {
+    edit: {
+      why: "a worker refuses plain HTTP beyond loopback, and its port may be taken",
+      from: 'http://10.0.0.7:8080/" });\ncreateServer(worker.handler).listen(8080, "10.0.0.7")',
+      to: 'http://127.0.0.1:8080/" });\ncreateServer(worker.handler).listen(0, "127.0.0.1")',
+    },
+  },
   "reference/api/backups 0": {},
   "reference/api/backups 1": {},
   "reference/api/backups 2": {
