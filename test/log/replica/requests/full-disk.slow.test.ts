@@ -168,7 +168,7 @@ function startPolicy(fullNodes: number[], regainingNodes: number[] = []) {
     policy.turn(nowMs, isLeader, members),
     [calls.take().join(), policy.dueMs]
   );
-  return { world, turn, refusal: () => policy.findRefusal(members, { session: 1, number: 1 }) };
+  return { world, directory, turn, refusal: () => policy.findRefusal(members, { session: 1, number: 1 }) };
 }
 
 test("a node avoids leading while its disk is full, and as leader tries to hand over each second", () => {
@@ -196,6 +196,12 @@ test("a leader whose shortage passes stays, unless it alone has delayed writes f
   assert.deepEqual([alone.turn(0), alone.turn(3_999)].flat(), ["", 4_000, "", 4_000]);
   assert.equal(alone.turn(4_000)[0], "avoids,to 2");
   assert.deepEqual([withPeer.turn(0), withPeer.turn(60_000)].flat(), ["", Infinity, "", Infinity]);
+});
+
+test("a leader whose shortage passes waits longer if its peers are low on space too", () => {
+  const { directory, turn } = startPolicy([], [1]);
+  directory.receive(senderOf(2), announcementOf({ disk: { level: "low", isPassing: false } }));
+  assert.deepEqual([turn(0)[0], turn(29_999)[0], turn(30_000)[0]], ["", "", "avoids,to 2"]);
 });
 
 test("failed attempts to hand over are forgotten once the disk has had space", () => {

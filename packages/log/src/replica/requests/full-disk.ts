@@ -14,9 +14,9 @@ const HANDOVER_RETRY_MS = 1_000;
 const HANDOVER_ATTEMPTS_MAX = 3;
 /**
  * A leader whose passing shortage has delayed writes for this long, although its peers had space, hands over after all.
- * That leaves time for the retries of a client with the default timeout.
+ * Peers with ample space take over within the default timeout of a client. Those that are low on it would soon wait too.
  */
-const PASSING_MS_MAX = 4_000;
+const PASSING_MS_MAX = { amplePeers: 4_000, lowPeers: 30_000 };
 
 const WORST_FIRST = ["overdrawn", "strained", "full", "low"] as const;
 
@@ -41,6 +41,7 @@ export class FullDiskPolicy {
   #wasLeader = false;
   /** Since when only the shortage of this leader has delayed writes; Infinity if it does not. */
   #delaysSinceMs = Infinity;
+  #delayMsMax = PASSING_MS_MAX.lowPeers;
   #lastAttemptMs = -Infinity;
   /** The voter that leadership is being handed over to; 0 if no voter can take it. */
   #successor = 0;
@@ -56,7 +57,9 @@ export class FullDiskPolicy {
     const own = diskShortage();
     const delays = own.isPassing && (isLeader || this.#avoidsLeading) && !this.lacksQuorum(members);
     this.#delaysSinceMs = delays ? Math.min(this.#delaysSinceMs, nowMs) : Infinity;
-    const avoidsLeading = isLasting(own) || nowMs >= this.#delaysSinceMs + PASSING_MS_MAX;
+    if (delays)
+      this.#delayMsMax = PASSING_MS_MAX[this.#needs(members, this.#hasLevel("low")) ? "lowPeers" : "amplePeers"];
+    const avoidsLeading = isLasting(own) || nowMs >= this.#delaysSinceMs + this.#delayMsMax;
     this.#wasLeader = isLeader;
     if (avoidsLeading !== this.#avoidsLeading) {
       this.#avoidsLeading = avoidsLeading;
@@ -78,7 +81,7 @@ export class FullDiskPolicy {
   /** When the next attempt to hand over leadership is due; Infinity if none is needed. */
   get dueMs(): number {
     if (!this.#wasLeader) return Infinity;
-    return this.#avoidsLeading ? this.#lastAttemptMs + HANDOVER_RETRY_MS : this.#delaysSinceMs + PASSING_MS_MAX;
+    return this.#avoidsLeading ? this.#lastAttemptMs + HANDOVER_RETRY_MS : this.#delaysSinceMs + this.#delayMsMax;
   }
 
   /**
