@@ -124,6 +124,32 @@ test("calls go on when the node that issued their pass restarts or dies", async 
   assert.equal(await call(1), 3);
 });
 
+test("calls go on when the node that issued their pass reaches the caller, but no other node", async (t) => {
+  const { cluster, world, startWorker, startCaller, sent } = await setUpRights(t, 3);
+  await startWorker("https://a/");
+  const call = startCaller("caller");
+  assert.equal(await call(1), 1);
+  const issuer = cluster.node(Number.parseInt(sent.at(-1).pass));
+  world.cut([issuer], cluster.others(issuer));
+  await world.sleep(VERDICT_MS);
+  assert.equal(await call(1), 2);
+});
+
+test("calls go on when the worker's node cannot reach the node that issued their pass", async (t) => {
+  const { cluster, world, atNode, startWorker, startCaller, sent } = await setUpRights(t, 3);
+  // The worker stays at its node, which must still reach the leaders.
+  const leaders = [await cluster.leader(1), await cluster.leader(2)];
+  const issuer = cluster.nodes.find((node) => !leaders.includes(node));
+  const [checker, third] = cluster.others(issuer);
+  await startWorker("https://a/", atNode(checker.id));
+  const call = startCaller("caller", { endpoints: [issuer, third].map(({ id }) => cluster.endpointOf(id)) });
+  assert.equal(await call(1), 1);
+  assert.equal(Number.parseInt(sent.at(-1).pass), issuer.id);
+  world.cut([issuer], [checker]);
+  await world.sleep(VERDICT_MS);
+  assert.equal(await call(1), 2);
+});
+
 test("a worker serves all callers while its nodes know no passes, but never again once it has demanded them", async (t) => {
   const { world, startWorker, startCaller, forged } = await setUpRights(t);
   const { q, send } = await startWorker("https://a/");

@@ -224,7 +224,7 @@ export class ActorCaller {
 
   /** Returns false if no node can be asked now. Throws if the nodes refuse the caller. */
   async #renew(call: Call, url: string, pass: HeldPass): Promise<boolean> {
-    const content = passRequestCodec.encode({ actor: call.definition.name, url, holder: "" });
+    const content = passRequestCodec.encode({ actor: call.definition.name, url, holder: "", refused: pass.text });
     pass.renewal ??= this.#parts
       .askAnyNode(ISSUE_PASS_TOPIC, content, PASS_TIMEOUT_MS)
       .then((answer) => void (pass.text = passCodec.decode(answer)))

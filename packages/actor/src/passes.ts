@@ -27,6 +27,8 @@ export interface PassScope {
 export interface PassRequest extends PassScope {
   /** The hash of the caller's token, which the node fills in. Empty for a caller that needs no token. */
   readonly holder: string;
+  /** The pass that the worker has just refused. Empty if the caller had none. */
+  readonly refused: string;
 }
 
 export interface PassCheck extends PassScope {
@@ -47,6 +49,7 @@ export const passCodec: Codec<string> = cbor((value) => expectText(value, PASS_L
 export const passRequestCodec: Codec<PassRequest> = cbor((value) => ({
   ...checkScope(value),
   holder: expectText(expectObject(value).holder, PASS_LENGTH_MAX),
+  refused: expectText(expectObject(value).refused, PASS_LENGTH_MAX),
 }));
 
 export const passCheckCodec: Codec<PassCheck> = /* @__PURE__ */ cbor((value) => ({

@@ -42,19 +42,23 @@ export class ActorPasses implements NodePart {
   }
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
-    [ISSUE_PASS_TOPIC]: (content) => {
-      const request = decodeContent(passRequestCodec, content);
-      if (this.#signer !== undefined) return passCodec.encode(`${this.#context.node}.${this.#signer.sign(request)}`);
-      // The caller then asks another node, as it must while the nodes get their tokens files one by one.
-      throw new QuorateError(
-        "NO_REPLICA",
-        "not-applied",
-        "this node checks no rights: start it with --tokens or --tls",
-      );
-    },
+    [ISSUE_PASS_TOPIC]: (content) => passCodec.encode(this.#issue(decodeContent(passRequestCodec, content))),
     [CHECK_PASS_TOPIC]: async (content) =>
       passVerdictCodec.encode(await this.#check(decodeContent(passCheckCodec, content))),
   };
+
+  /** A refusal makes the caller ask another node. */
+  #issue(request: PassRequest): string {
+    const { node } = this.#context;
+    const refuse = (why: string): QuorateError => new QuorateError("NO_REPLICA", "not-applied", why);
+    // The nodes may get their tokens files one by one.
+    if (this.#signer === undefined) throw refuse("this node checks no rights: start it with --tokens or --tls");
+    // If the refused pass is still valid, its check has not reached this node. A new pass would fail in the same way.
+    const [, issuer, signature] = PASS.exec(request.refused) ?? [];
+    if (signature !== undefined && Number(issuer) === node && this.#signer.verify(signature, request))
+      throw refuse(`the worker's node cannot reach node ${node} to check its passes: see quorate status`);
+    return `${node}.${this.#signer.sign(request)}`;
+  }
 
   async #check(check: PassCheck): Promise<PassVerdict> {
     if (this.#signer === undefined) return "open";
