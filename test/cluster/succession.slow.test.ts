@@ -180,3 +180,24 @@ test("a node that lags, was wiped, or has formed a cluster by itself does not ke
   assert.equal((await q.kv.get("n"))?.text, "19");
   assert.equal(q.warnings.filter((line) => line.includes("not a successor")).length, 1, "only the last is refused");
 });
+
+test("a rollback does not end while another group is still below what the client has seen", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1 });
+  const q = connectWithWarnings(cluster);
+  await write(q, 1);
+  const putBack = copyFolders(cluster);
+  await write(q, 20);
+  const before = await takeToken(q);
+  await cluster.world.sleep(100);
+  q.process.stop();
+  await putBack();
+  q.process.resume();
+  await assert.rejects(q.kv.get("n"), REFUSAL);
+  const other = cluster.connect();
+  for (let index = 0; index < 100; index++) await other.kv.increment("n");
+  await cluster.node(1).restart();
+  await cluster.world.sleep(3_000);
+  await assert.rejects(q.keyspace("s").put("n", ""), REFUSAL);
+  await raiseTokens(cluster);
+  assert.ok((await takeToken(q)) > before);
+});

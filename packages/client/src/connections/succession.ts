@@ -8,7 +8,7 @@
  *    Under the same name, it does not matter when. A copy for staging has another name, and a rolled-back cluster has the
  *    raises of the original, so there it must have happened after the client lost its cluster.
  *
- * A rollback also ends if the cluster comes back with the revision that it lacked.
+ * A rollback also ends if the cluster comes back with all that the client has seen, in each group.
  *
  * Invariants:
  * - The client sends a candidate only probes, which change nothing.
@@ -86,7 +86,7 @@ export class Succession {
   /** Asks the node at a held link. Resolves with null if its cluster cannot answer now. */
   async examine(link: Link): Promise<Verdict | null> {
     const id = link.clusterId!;
-    const rollback = this.rollback?.clusterId === id ? this.rollback : null;
+    let rollback = this.rollback?.clusterId === id ? this.rollback : null;
     const ask = (probe: (id: number) => ClientFrame): Promise<ProbeAnswer> =>
       new Promise((resolve) =>
         link.isHeld && link.clusterId === id ? sendProbe(link, probe, resolve) : resolve(null),
@@ -95,11 +95,13 @@ export class Succession {
     this.#highestSeen = Math.max(this.#highestSeen, ...this.#sources.map(([, seenRevision]) => seenRevision()));
     const seen = this.#highestSeen;
 
+    let mayBeBack = false;
     if (rollback !== null && link.contact > rollback.contact) {
-      const answer = await askRevision(rollback.group);
-      if (answer?.kind !== "reply") return null;
-      if (answer.revision >= rollback.seenRevision) return SUCCESSOR;
-      this.rollback = { ...rollback, contact: link.contact };
+      const shortfall = await this.#findShortfall(askRevision);
+      if (shortfall === "none") return SUCCESSOR;
+      // A raise must end the rollback even if a group never answers.
+      if (shortfall === "unknown") mayBeBack = true;
+      else this.rollback = rollback = { ...rollback, ...shortfall, contact: link.contact };
     }
 
     const [main, raise] = await Promise.all([askRevision(1), ask(lastRaiseProbe)]);
@@ -110,6 +112,7 @@ export class Succession {
     const lastRaise = raise?.kind === "reply" ? tryDecode((bytes) => lastRaiseCodec.decode(bytes), raise.bytes) : null;
     const mustBeRecent = rollback !== null || link.clusterName !== this.name;
     if (!this.#isDeclared(id, revision, lastRaise ?? [0, 0], mustBeRecent)) {
+      if (mayBeBack) return null;
       if (rollback !== null)
         return refuse(
           `its group ${rollback.group} has fallen below revision ${rollback.seenRevision}, as on an old copy of the data folders`,
@@ -126,6 +129,21 @@ export class Succession {
     if (answers.includes(null)) return null;
     const lowest = Math.min(...answers.map((answer) => (answer?.kind === "reply" ? answer.revision : Infinity)));
     return lowest > seen ? SUCCESSOR : refuse(`it is at revision ${lowest}, and this client has seen ${seen}`);
+  }
+
+  /** Finds a group that is below what the client has seen there. Other clients' writes may have raised only some groups. */
+  async #findShortfall(
+    askRevision: (group: number) => Promise<ProbeAnswer>,
+  ): Promise<Pick<Rollback, "group" | "seenRevision"> | "none" | "unknown"> {
+    const used = this.#sources
+      .map(([group, seenRevision]) => ({ group, seenRevision: seenRevision() }))
+      .filter(({ seenRevision }) => seenRevision > 0);
+    const answers = await Promise.all(used.map(({ group }) => askRevision(group)));
+    const shortfall = used.find(({ seenRevision }, index) => {
+      const answer = answers[index];
+      return answer?.kind === "reply" && answer.revision < seenRevision;
+    });
+    return shortfall ?? (answers.every((answer) => answer?.kind === "reply") ? "none" : "unknown");
   }
 
   /** Whether an operator has restored the candidate, or has raised its tokens. */
