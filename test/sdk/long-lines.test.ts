@@ -73,6 +73,20 @@ const LINES: Record<string, (count: number) => Promise<void>> = {
     const results = await Promise.allSettled(Array.from({ length: count }, append));
     assert.ok(results.every(({ reason }) => reason.code === "REFUSED"));
   },
+  "watches of one key each, which one revision changes": async (count) => {
+    const log = new LogOfOne();
+    const keys = scattered(count).map(String);
+    const watchers = keys.map((from) =>
+      log.machine.watch({ range: { kind: "key", from, end: "" }, afterRevision: 1, flags: 0 }, () => undefined),
+    );
+    for (const watcher of watchers) watcher.pull(1_000);
+    const operations = keys.map((key) => ({ kind: "put", key, value: new Uint8Array(1), flags: 0, ttlMs: 0 }));
+    log.apply({ kind: "transaction", when: [], operations, otherwise: [] });
+    assert.deepEqual(
+      watchers.map((watcher) => watcher.pull(1_000)[0].changes[0].key),
+      keys,
+    );
+  },
   "callers of a rate limiter": async (count) => {
     const log = new LogOfOne();
     const limiter = rateLimiter({ kv: kv(log.caller()), client: {} }, "mails", { limit: 20, periodMs: 1 });

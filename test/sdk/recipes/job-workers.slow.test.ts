@@ -203,7 +203,7 @@ test("what a worker reads does not grow with the jobs that are due later", async
     work({}, worker);
     await jobs.add("quick");
     await untilRuns(3, 3_000);
-    const replies = await Promise.all(read.mock.calls.map(({ result }) => result));
+    const replies = await Promise.all(read.mock.calls.map(async ({ result }) => result));
     return replies.reduce((sum, { bytes }) => sum + bytes.length, 0);
   };
   const [few, many] = [await countBytes(300), await countBytes(1_500)];

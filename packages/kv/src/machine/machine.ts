@@ -246,6 +246,6 @@ export class KvMachine implements StateMachine<KvShape> {
     if (states.length === 0) return;
     this.#history.record(states, cause, this.#step.logTimeMs);
     this.#queues.noteChanges(states);
-    this.#watches.wakeWatchersOf(states);
+    this.#watches.wakeWatchersOf(states, cause);
   }
 }

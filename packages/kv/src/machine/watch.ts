@@ -1,6 +1,7 @@
 import { PrefixIndex } from "@quorate/base";
 import type { Wake, Watcher } from "@quorate/machine";
 import {
+  type ChangeCause,
   type Event,
   FLAG_KEYS_ONLY,
   FLAG_NO_DELETES,
@@ -11,7 +12,7 @@ import {
 } from "./command.ts";
 import type { Change } from "./changes.ts";
 import type { History } from "./history.ts";
-import { createDeletedState, type KeyState, toKeyTuple, countBytes } from "./key-state.ts";
+import { createDeletedState, type KeyState, nullIfDeleted, toKeyTuple, countBytes } from "./key-state.ts";
 import { type Bounds, findCommonPrefix, toBounds, isInBounds } from "./range.ts";
 
 /** An `Event` whose changes have the type `C`. */
@@ -75,10 +76,10 @@ export class Watches {
    * Wakes the watchers of the keys that a step has changed. After every `progressIntervalRevisions`
    * calls, also wakes the watchers of clients, so that they report their progress.
    */
-  wakeWatchersOf(states: readonly KeyState[]): void {
+  wakeWatchersOf(states: readonly KeyState[], cause: ChangeCause): void {
     if (this.#byKey.size > 0 || !this.#rangeWatchers.isEmpty) {
       for (const state of states) {
-        const handle = (watcher: KvWatcher): void => watcher.handleChange(state);
+        const handle = (watcher: KvWatcher): void => watcher.handleChange(state, cause);
         this.#byKey.get(state.key)?.forEach(handle);
         this.#rangeWatchers.forEachOf(state.key, handle);
       }
@@ -155,6 +156,11 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
    */
   #pendingChange = 0;
   #pendingFragment = 0;
+  /**
+   * The unreported change, if it is known to be the only one. Otherwise each of many watchers would search all changes
+   * of a large revision, and of the later ones. A request for progress drops it, so it hardly outlives the history.
+   */
+  #onlyChange: Change | null = null;
   /** All watched changes up to this revision have been reported. */
   #reportedTo: number;
   #mustReportProgress = true;
@@ -185,8 +191,14 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
    * Called for each change that was added to the history. Wakes the client if the change is
    * watched.
    */
-  handleChange({ key, modRevision, version }: KeyState): void {
+  handleChange(state: KeyState, cause: ChangeCause): void {
+    const { key, modRevision, version, before } = state;
     if (!this.#isWatched(key, version === 0) || modRevision <= this.#reportedTo) return;
+    this.#onlyChange = null;
+    if (this.#pendingFrom === 0 && !this.#mustReportProgress) {
+      const after = nullIfDeleted(state);
+      this.#onlyChange = { revision: modRevision, key, before: nullIfDeleted(before), after, cause };
+    }
     if (this.#pendingFrom === 0) this.#pendingFrom = modRevision;
     this.#wakeOnce();
   }
@@ -197,6 +209,7 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
   }
 
   reportProgressLater(): void {
+    this.#onlyChange = null;
     if (this.#wake.later === undefined) return this.reportProgress();
     this.#mustReportProgress = true;
     this.#wake.later();
@@ -238,6 +251,19 @@ class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
    * pull then continues at the same position.
    */
   #pullChanges(events: WatchEvent<C>[], bytesMax: number): boolean {
+    const only = this.#onlyChange;
+    if (only !== null) {
+      this.#onlyChange = null;
+      events.push({
+        kind: "changes",
+        revision: only.revision,
+        changes: [this.#describe(only)],
+        fragment: 0,
+        last: true,
+      });
+      this.#reportedTo = only.revision;
+      return true;
+    }
     let bytes = 0;
     for (const record of this.#history.recordsFrom(this.#pendingFrom)) {
       if (record.revision !== this.#pendingFrom) this.#moveToRevision(record.revision);

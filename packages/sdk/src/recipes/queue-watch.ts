@@ -1,5 +1,5 @@
 import { forwardAbort } from "@quorate/base";
-import { type JobKeys, type KvChange, type KvEntry, KvError, operation } from "@quorate/kv";
+import { type JobKeys, type Kv, type KvChange, type KvEntry, KvError, operation } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { DueJobs } from "./due-jobs.ts";
 import { type Candidate, type JobFacts, JobIndex, labelIn } from "./job-index.ts";
@@ -8,6 +8,7 @@ import { QueueReader } from "./queue-reader.ts";
 /** Keeps the `JobIndex` and the `DueJobs` of one worker up to date, for as long as that worker is awake. */
 export class QueueWatch {
   readonly index: JobIndex;
+  readonly #kv: Kv;
   readonly #keys: JobKeys;
   readonly #reader: QueueReader;
   readonly #dueJobs: DueJobs;
@@ -18,6 +19,7 @@ export class QueueWatch {
   /** Call `start`, and later `close`. */
   constructor(quorate: Quorate, keys: JobKeys, stop: AbortSignal) {
     this.index = new JobIndex(keys);
+    this.#kv = quorate.kv;
     this.#keys = keys;
     this.#reader = new QueueReader(quorate, keys, this.ended);
     this.#dueJobs = new DueJobs(quorate, keys, this.#reader);
@@ -65,16 +67,12 @@ export class QueueWatch {
     await this.#watching;
   }
 
-  /** Returns the revision of the first page. */
+  /** Returns the revision at which it has read them. */
   async #readRunningLabels(): Promise<number> {
-    const range = { prefix: this.#keys.runningKey("") };
-    let [revision, after] = [Infinity, ""];
-    do {
-      const page = await this.#reader.kv.range(range, { after, keysOnly: true, signal: this.ended });
-      for (const { key } of page.entries) this.index.noteRunning(this.#keys.nameOf(key));
-      [revision, after] = [Math.min(revision, page.revision), page.next];
-    } while (after !== "");
-    return revision;
+    const running = await this.#kv.follow(this.#keys.runningKey(""), { signal: this.ended });
+    await running.close();
+    for (const key of running.keys()) this.index.noteRunning(this.#keys.nameOf(key));
+    return running.revision;
   }
 
   #watchAfter(revision: number, onChange: (changes: readonly KvChange[]) => void): Promise<void> {

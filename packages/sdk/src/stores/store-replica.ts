@@ -7,7 +7,7 @@
  *   unless an operator has skipped it.
  * - While the store is in doubt, calls and barriers wait. A result that was computed before a repair is never returned.
  */
-import { type Code, hasCode, QuorateError, reasonOf, warn } from "@quorate/base";
+import { type Code, createSortedMap, hasCode, QuorateError, reasonOf, type SortedMap, warn } from "@quorate/base";
 import { limitWait, pause, shareTimeLimit } from "@quorate/client";
 import { type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { Appender, Reservation } from "../logs/appender.ts";
@@ -31,6 +31,7 @@ type Need = "start" | "trust";
 
 interface Wait {
   readonly index: number;
+  readonly serial: number;
   end(error: QuorateError | null): void;
 }
 
@@ -57,7 +58,11 @@ export class RunningReplica<Command, Result> {
   readonly #running: Promise<void>;
   /** The open calls, by their tags. */
   readonly #calls = new Map<string, OpenCall<Result>>();
-  readonly #waits = new Set<Wait>();
+  /** By index, so that a batch passes only the waits that it ends. */
+  readonly #waits: SortedMap<Wait, true> = createSortedMap(
+    (one, other) => one.index - other.index || one.serial - other.serial,
+  );
+  #lastWait = 0;
   /** The open barriers. Each learns of every batch. */
   readonly #barriers = new Set<(entries: readonly Place[]) => void>();
   /** These wait for the start, or for the end of a doubt. */
@@ -305,9 +310,9 @@ export class RunningReplica<Command, Result> {
     if (index <= this.#place.index) return;
     let wait!: Wait;
     const reached = new Promise<void>((resolve, reject) => {
-      wait = { index, end: (error) => (error === null ? resolve() : reject(error)) };
+      wait = { index, serial: ++this.#lastWait, end: (error) => (error === null ? resolve() : reject(error)) };
     });
-    this.#waits.add(wait);
+    this.#waits.set(wait, true);
     await limitWait(this.#log.connection.clock, timeoutMs, signal, reached, (code, why) => {
       const message = `${this.#subject} is at entry ${this.#place.index}, and the wait for entry ${index} has ended: ${why}.${this.#explainDoubt()}`;
       return new QuorateError(code, "not-applied", message, { index });
@@ -339,7 +344,10 @@ export class RunningReplica<Command, Result> {
       },
       advanced: (places) => {
         for (const note of this.#barriers) note(places);
-        for (const wait of this.#waits) if (wait.index <= this.#place.index) wait.end(null);
+        for (const wait of this.#waits.keys()) {
+          if (wait.index > this.#place.index) break;
+          wait.end(null);
+        }
       },
       outranSnapshot: (saved) => this.#appender().holdUntil(saved),
       failed: (error) => {
@@ -366,7 +374,7 @@ export class RunningReplica<Command, Result> {
     this.#stop.abort(reason);
     this.#endStart();
     this.#releaseHeld();
-    for (const wait of this.#waits) wait.end(reason);
+    for (const wait of this.#waits.keys()) wait.end(reason);
     if (reason.code !== "CLOSED") this.#warn(`has stopped with ${reason.code}. ${reason.message}`);
   }
 }

@@ -310,7 +310,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
       this.#entryCounts?.addChange(state);
     }
     this.#history.record(states, "command", logTimeMs);
-    this.#watches.wakeWatchersOf(states);
+    this.#watches.wakeWatchersOf(states, "command");
     this.#watches.keepCursorsFresh();
   }
 
