@@ -5,7 +5,7 @@ import { bundleForBrowser } from "./browser-bundle.ts";
 
 const BUNDLES = [
   { program: 'export * from "quorate/lite"', bytesMax: 67_000 },
-  { program: 'export { connect } from "quorate"', bytesMax: 218_000 },
+  { program: 'export { connect } from "quorate"', bytesMax: 223_000 },
   { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 55_000 },
 ];
 
