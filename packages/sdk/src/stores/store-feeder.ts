@@ -20,7 +20,7 @@ import { Repair } from "./doubts/repair.ts";
 import type { GuardedStore } from "./local/guarded-store.ts";
 import { Pacer } from "./local/pacer.ts";
 import { must, ReplicaState } from "./local/replica-state.ts";
-import { Standing } from "./local/standing.ts";
+import { type ComparisonAge, Standing } from "./local/standing.ts";
 import { Stops } from "./local/stops.ts";
 import { StoreLineage } from "./local/store-lineage.ts";
 import { FailedCommands } from "./shared/failed-commands.ts";
@@ -263,8 +263,8 @@ export class StoreFeeder<Command, Result> {
       this.witness && this.#keys.readText(KEY.observeOrder),
     ]);
     this.witness?.hear(observation !== null);
-    if (comparison !== null) this.comparer.hear(comparison, !this.#hasHeardOrders);
-    this.#auditor.hear(audit, audit?.id === this.#atStart.auditId);
+    if (comparison !== null) this.comparer.hear(comparison, this.#ageOf(!this.#hasHeardOrders));
+    this.#auditor.hear(audit, this.#ageOf(audit?.id === this.#atStart.auditId));
     if (!this.#isReadOnly) {
       this.#keeper.hear(order);
       this.#keeper.need("others", need ?? 0);
@@ -359,11 +359,16 @@ export class StoreFeeder<Command, Result> {
 
   /** Returns the review of an old marker. Its votes are stored already, so no barrier may pass it before their count. */
   #compareAt(marker: Place): Promise<unknown> | null {
-    const { end, hadData } = this.#atStart;
-    const age = marker.index > end ? "new" : hadData ? "revisited" : "replayed";
+    const age = this.#ageOf(marker.index <= this.#atStart.end);
     this.lastComparison = this.comparer.compareAt(marker, age);
     // The comparer warns of the error.
     return age === "new" ? null : this.lastComparison.done.catch(() => undefined);
+  }
+
+  /** @param isOld - whether the comparison may be older than this replica. */
+  #ageOf(isOld: boolean): ComparisonAge {
+    if (!isOld) return "new";
+    return this.#atStart.hadData ? "revisited" : "replayed";
   }
 
   /** Returns false if no snapshot is ahead. It throws instead if only a snapshot can give the store its state. */

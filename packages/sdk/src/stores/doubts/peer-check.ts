@@ -80,9 +80,10 @@ export class PeerCheck {
     if (before.size > 0) {
       const count = await this.#auditor.auditNow();
       if (count === null || (count.wasMissed && count.verdict === "alone")) return;
-      const isSilent = count.verdict === "alone" && (await this.#auditor.isOwnOrderLatest());
       this.#isAuditOwed = false;
-      if (!isSilent || haveMoved(before, await this.#comparer.listVoters())) return;
+      if (count.verdict !== "alone") return;
+      if (!(await this.#auditor.isOwnOrderLatest()) || haveMoved(before, await this.#comparer.listVoters()))
+        return this.#comparer.forgetSilent();
     }
     this.#isAuditOwed = false;
     if (!keys.signal.aborted) standing.noteAlone();

@@ -14,16 +14,24 @@
  * - A replica in doubt answers no call, barrier or read, and publishes neither a snapshot nor an outcome.
  * - A digest acquits a store only if it was taken after the entry that has raised the doubt.
  * - A digest from before a load has no effect after it.
+ * - A comparison that is older than the replica never acquits its store.
  */
 import type { Verdict } from "../shared/votes.ts";
 
 export type StandingName = "trusted" | "unverified" | "contested" | "outvoted";
+
+/**
+ * `new`: the comparison was ordered while this replica ran. Otherwise its voters may be gone, and the store has begun
+ * either empty (`replayed`), or with data, with which it may have voted there (`revisited`).
+ */
+export type ComparisonAge = "new" | "replayed" | "revisited";
 
 /** One digest of this replica, while the votes on it are counted. */
 export interface Trial {
   readonly index: number;
   /** Rises with each digest. */
   readonly number: number;
+  readonly age: ComparisonAge;
 }
 
 const EXPLANATIONS = {
@@ -123,8 +131,8 @@ export class Standing {
   }
 
   /** Must be called when the digest takes its turn. */
-  beginTrial(index: number): Trial {
-    return { index, number: ++this.#trialCount };
+  beginTrial(index: number, age: ComparisonAge): Trial {
+    return { index, number: ++this.#trialCount, age };
   }
 
   /** The votes that are still missing may change `verdict`. */
@@ -143,7 +151,9 @@ export class Standing {
   decide(trial: Trial, verdict: Verdict): void {
     if (trial.number < this.#firstTrialOfData || this.isOutvoted) return;
     this.#objections.delete(trial);
-    if (verdict === "outvoted") return this.outvote();
+    // The voters may have been replaced, together with a faulty `apply`.
+    if (verdict === "outvoted" && trial.age !== "replayed") return this.outvote();
+    if (trial.age !== "new") return this.#review(trial, verdict);
     if (verdict === "tied" && trial.number > this.#lastConfirmedTrial) {
       this.#firstValidTrial = Math.max(this.#firstValidTrial, trial.number);
       return this.contest();
@@ -153,6 +163,12 @@ export class Standing {
     if (verdict === "confirmed" && covers) this.#isSuspect = false;
     const isAcquitted = covers && !this.#isSuspect && (verdict === "confirmed" || verdict === "preferred");
     this.#become(isAcquitted ? "trusted" : this.#name);
+  }
+
+  /** One of the votes may be that of this very store, so only a new comparison can decide. */
+  #review({ index }: Trial, verdict: Verdict): void {
+    if (verdict === "alone" || verdict === "confirmed") this.#become(this.#name);
+    else this.requireComparison(index);
   }
 
   #become(name: StandingName): void {

@@ -3,6 +3,7 @@
  *
  * 1. It polls the votes, and tells the standing of the replica what they say so far.
  * 2. A verdict is final once more than half of the running replicas share a digest, or the wait for the others is over.
+ * 3. If it was the wait that ended, it goes on polling while the silent replicas run. Their votes change the verdict.
  *
  * Invariant: only time in which the cluster answers counts as the silence of a replica.
  */
@@ -12,7 +13,7 @@ import type { Comparison } from "../shared/manifest.ts";
 import type { ReplicaReport } from "../shared/roster.ts";
 import type { StoreKeys } from "../shared/store-keys.ts";
 import { countVotes, type Tally, type Verdict, verdictOf, type Vote, votesOf } from "../shared/votes.ts";
-import { waitMs } from "../shared/waits.ts";
+import { STALL_MS, waitMs } from "../shared/waits.ts";
 
 const POLL_MS = { first: 10, max: 500 };
 
@@ -72,6 +73,29 @@ export class BallotCount {
       const disconnect = forwardAbort([signal], this.#hurried);
       await pause(clock, pauseMs, this.#hurried.signal);
       disconnect();
+    }
+  }
+
+  /**
+   * Follows `run`, for the replicas that lag or have a slow digest.
+   *
+   * @param mayStillVote - whether any of these replicas is worth another poll.
+   */
+  async *pollLateVotes(
+    ballot: Ballot,
+    final: Count,
+    mayStillVote: (ids: readonly string[]) => Promise<boolean>,
+  ): AsyncGenerator<Count, void, undefined> {
+    const keys = this.#keys;
+    const { clock } = keys.log.connection;
+    const endMs = clock.nowMs() + STALL_MS;
+    for (let count = final, isOpen = true; isOpen && count.silent.size > 0 && !isBeyondChange(count);) {
+      await keys.pause(waitMs("reportGap"));
+      // A replica may vote and then close, so one more poll follows.
+      isOpen = clock.nowMs() < endMs && (await mayStillVote([...count.silent.keys()]));
+      const silentCount = count.silent.size;
+      count = await this.#poll(ballot);
+      if (count.silent.size < silentCount) yield count;
     }
   }
 

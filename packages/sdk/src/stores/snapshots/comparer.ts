@@ -15,7 +15,7 @@ import { pause } from "@quorate/client";
 import type { Place } from "../../logs/entries.ts";
 import type { Capture, GuardedStore } from "../local/guarded-store.ts";
 import type { ReplicaState } from "../local/replica-state.ts";
-import type { Standing, Trial } from "../local/standing.ts";
+import type { ComparisonAge, Standing, Trial } from "../local/standing.ts";
 import type { Stops } from "../local/stops.ts";
 import { KEY } from "../shared/key-names.ts";
 import type { Comparison, Snapshot } from "../shared/manifest.ts";
@@ -34,7 +34,7 @@ import {
   votesOf,
 } from "../shared/votes.ts";
 import { DAY_MS, STALL_MS, waitMs } from "../shared/waits.ts";
-import { BallotCount, type Count } from "./ballot-count.ts";
+import { type Ballot, BallotCount, type Count } from "./ballot-count.ts";
 
 export const AUDIT_ID_PREFIX = "audit-";
 const MARKER_ID_PREFIX = "marker-";
@@ -43,6 +43,8 @@ const SAMPLE_MS = 50;
 const LEAD_FACTOR = 10;
 /** Then the writer warns. */
 const MISSED_COMPARISONS_MAX = 5;
+/** The comparisons whose late votes are polled at a time. */
+const LATE_COUNTS_MAX = 4;
 
 /** A capture, and the verdict on it. That is null if the other replicas have missed the comparison. */
 export interface Candidate extends Capture {
@@ -56,12 +58,6 @@ export interface MarkerComparison {
   readonly found: { latest: StoreComparison | null };
   readonly done: Promise<unknown>;
 }
-
-/**
- * `new`: the marker was appended while this replica ran. Otherwise its voters may be gone, and the store has begun
- * either empty (`replayed`), or with data, with which it may have voted there (`revisited`).
- */
-export type MarkerAge = "new" | "replayed" | "revisited";
 
 export interface ComparerParts {
   readonly keys: StoreKeys;
@@ -82,6 +78,8 @@ export class Comparer {
   readonly #openCounts = new Set<BallotCount>();
   /** The ids and indexes of the replicas that gave no vote last time. They may be dead, so only progress earns them a wait. */
   #silent = new Set<string>();
+  /** The trials whose wait is over, and whose late votes are polled. The oldest comes first. */
+  readonly #lateTrials = new Set<Trial>();
   #heardId = "";
   #lastStop = { index: 0, cancel: (): void => undefined };
   #missedComparisons = 0;
@@ -104,33 +102,37 @@ export class Comparer {
     for (const [id, { index }] of reports) this.#silent.add(`${id} ${index}`);
   }
 
+  /** The silent replicas may only have missed the order, so the next comparison awaits them again. */
+  forgetSilent(): void {
+    this.#silent.clear();
+  }
+
   /** Tells the others that this replica runs, but has passed the entry. */
   abstain(comparison: Comparison): void {
     this.#inBackground(this.#cast(comparison, { owner: this.#parts.keys.log.connection.owner, digest: null }));
   }
 
-  /** @param isOld - whether the comparison may be older than this replica, whose store may then have voted already. */
-  hear(comparison: Comparison, isOld: boolean): void {
+  hear(comparison: Comparison, age: ComparisonAge): void {
     const { store, stops, id } = this.#parts;
     if (!store.hasDigest || comparison.id === this.#heardId || comparison.id.startsWith(id)) return;
     this.#heardId = comparison.id;
     // The log has stopped short of a higher comparison. A lower one still needs the late vote of a replica that lags.
     if (this.#lastStop.index >= comparison.index) this.#lastStop.cancel();
-    if (isOld && comparison.index <= stops.passed) return;
+    if (age !== "new" && comparison.index <= stops.passed) return;
     const cancel = stops.add(comparison.index, (end) => {
-      if (end === "met") this.#inBackground(this.vote(comparison, store.digest()));
+      if (end === "met") this.#inBackground(this.vote(comparison, store.digest(), age));
       if (end === "passed") this.abstain(comparison);
     });
     this.#lastStop = { index: comparison.index, cancel };
   }
 
   /** The digest takes its turn at once, so it precedes the next batch. */
-  compareAt(marker: Place, age: MarkerAge): MarkerComparison {
+  compareAt(marker: Place, age: ComparisonAge): MarkerComparison {
     const { store, warn } = this.#parts;
     const found: MarkerComparison["found"] = { latest: null };
     const comparison = { index: marker.index, id: MARKER_ID_PREFIX + marker.revision! };
     const digest = store.digest();
-    const counting = age === "new" ? this.vote(comparison, digest, found) : this.#review(comparison, digest, age);
+    const counting = age === "new" ? this.vote(comparison, digest, age, found) : this.#review(comparison, digest, age);
     const done = counting.then(({ isUpheld, isOutvoted }) => {
       // The repair of an outvoted replica has its own warning.
       if (!isUpheld && !isOutvoted)
@@ -140,11 +142,11 @@ export class Comparer {
     return { index: marker.index, found, done };
   }
 
-  /** Captures a snapshot at an entry at which the other replicas take their digests. Returns null if this one lags. */
+  /** Captures a snapshot at an entry at which the other replicas take their digests. Returns null if this one lags, or is outvoted. */
   async capture(): Promise<Candidate | null> {
-    const { keys, store, id } = this.#parts;
+    const { keys, store, standing, id } = this.#parts;
     if (!store.hasDigest) return { ...(await store.capture()), verdict: Promise.resolve({}) };
-    for (let extraLead = 0; (await this.listVoters()).size > 0;) {
+    for (let extraLead = 0; (await this.listVoters()).size > 0 && !standing.isOutvoted;) {
       const comparison = { index: (await this.predictEnd()) + extraLead, id: id + keys.log.connection.newId() };
       await keys.write(KEY.compareOrder, comparison, STALL_MS);
       const capture = await this.#captureAt(comparison.index);
@@ -152,6 +154,8 @@ export class Comparer {
       if (typeof capture === "object") return { ...capture, verdict: this.#judge(comparison, capture.digest!) };
       extraLead = capture === "passed" ? 2 * extraLead + 1 : 0;
     }
+    // An outvoted replica meets no entry, and its repair needs another one to become the writer.
+    if (standing.isOutvoted) return null;
     const capture = await store.capture();
     return { ...capture, verdict: this.#judge(null, capture.digest!) };
   }
@@ -210,7 +214,7 @@ export class Comparer {
   /** @param comparison - null if no other replica runs. */
   async #judge(comparison: Comparison | null, taking: Promise<string>): Promise<Awaited<Candidate["verdict"]>> {
     const { keys, store } = this.#parts;
-    const tally = comparison === null ? null : await this.vote(comparison, taking);
+    const tally = comparison === null ? null : await this.vote(comparison, taking, "new");
     const digest = fingerprintOf(await taking, store.digestVersion);
     const waysOut = "Move the wrong store aside, and start with an empty one. Or seed from the right one";
     if (tally?.isUpheld === false) {
@@ -238,11 +242,14 @@ export class Comparer {
   async vote(
     comparison: Comparison,
     taking: Promise<string>,
+    age: ComparisonAge,
     found: MarkerComparison["found"] = { latest: null },
   ): Promise<Count> {
-    const { keys, standing, id } = this.#parts;
+    const { keys, standing, id, isReadOnly } = this.#parts;
     const { clock } = keys.log.connection;
-    const [beganMs, trial] = [clock.nowMs(), standing.beginTrial(comparison.index)];
+    // A replica that may only read has stored no earlier vote, and cannot order a new comparison.
+    const trial = standing.beginTrial(comparison.index, isReadOnly() ? "new" : age);
+    const beganMs = clock.nowMs();
     const ownVote = await this.#makeVote(taking);
     // The others need about as long for their digests.
     const patienceMs = 2 * (clock.nowMs() - beganMs) + waitMs("votes");
@@ -260,10 +267,12 @@ export class Comparer {
         found.latest = describe(comparison, count, ownVote);
         this.#noteCount(trial, counting, count, isFinal);
       };
-      const count = await counting.run({ comparison, ownId: id, ownVote, voters, patienceMs, isAwaited, onCount });
-      this.#silent.clear();
+      const ballot: Ballot = { comparison, ownId: id, ownVote, voters, patienceMs, isAwaited, onCount };
+      const count = await counting.run(ballot);
+      this.forgetSilent();
       this.noteSilent(count.silent);
-      await this.#conclude(comparison, count);
+      if (count.silent.size > 0) this.#inBackground(this.#countLateVotes(trial, counting, ballot, count));
+      await this.#conclude(trial, count);
       return count;
     } finally {
       // If the count has failed, the last votes that it has seen stand.
@@ -280,6 +289,21 @@ export class Comparer {
     counting.release();
   }
 
+  /** A replica that lags reaches the oldest comparison first. So if there are too many, the newest one gives way. */
+  async #countLateVotes(trial: Trial, counting: BallotCount, ballot: Ballot, final: Count): Promise<void> {
+    const trials = this.#lateTrials;
+    if (trials.size === LATE_COUNTS_MAX) trials.delete([...trials].at(-1)!);
+    trials.add(trial);
+    const mayStillVote = async (ids: readonly string[]): Promise<boolean> =>
+      trials.has(trial) && [...(await this.listVoters()).keys()].some((id) => ids.includes(id));
+    try {
+      for await (const { verdict } of counting.pollLateVotes(ballot, final, mayStillVote))
+        this.#parts.standing.decide(trial, verdict);
+    } finally {
+      trials.delete(trial);
+    }
+  }
+
   async #makeVote(taking: Promise<string>): Promise<Vote & { readonly digest: string }> {
     const { keys, store, standing } = this.#parts;
     const { isSuspect } = standing;
@@ -287,7 +311,7 @@ export class Comparer {
   }
 
   /** Counts the stored votes at an old marker. They never acquit the store, because one of them may be its own. */
-  async #review(comparison: Comparison, taking: Promise<string>, age: MarkerAge): Promise<Tally> {
+  async #review(comparison: Comparison, taking: Promise<string>, age: ComparisonAge): Promise<Tally> {
     const { keys, standing } = this.#parts;
     const ownVote = await this.#makeVote(taking);
     // The marker may be only just older than this replica.
@@ -300,12 +324,14 @@ export class Comparer {
     return { ...tally, isOutvoted };
   }
 
-  async #conclude({ index }: Comparison, { agreeing, differing, isUpheld, isOutvoted }: Tally): Promise<void> {
+  async #conclude({ index, age }: Trial, { agreeing, differing, isUpheld, isOutvoted }: Tally): Promise<void> {
     const { keys, store, isReadOnly } = this.#parts;
     if (isReadOnly()) return;
-    const [voters, isTied] = [agreeing.length + differing.length, !isUpheld && !isOutvoted];
-    if (differing.length > 0) await openDispute(keys, { index, digestVersion: store.digestVersion, voters, isTied });
-    else if (voters > 1) await settleDispute(keys, index, voters);
+    const voters = agreeing.length + differing.length;
+    // An old comparison may have two votes of one store, so it neither begins nor ends a tie.
+    const tie = age === "new" ? { isTied: !isUpheld && !isOutvoted } : {};
+    if (differing.length > 0) await openDispute(keys, { index, digestVersion: store.digestVersion, voters, ...tie });
+    else if (voters > 1 && age === "new") await settleDispute(keys, index, voters);
   }
 
   async #cast(comparison: Comparison, vote: Vote): Promise<void> {

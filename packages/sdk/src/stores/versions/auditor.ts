@@ -9,6 +9,7 @@
 import { backoffMs, forwardAbort } from "@quorate/base";
 import { pause } from "@quorate/client";
 import { parsePlace, type StoredEntry } from "../../logs/entries.ts";
+import type { ComparisonAge } from "../local/standing.ts";
 import { KEY } from "../shared/key-names.ts";
 import type { Comparison } from "../shared/manifest.ts";
 import { engineOf } from "../shared/store-versions.ts";
@@ -76,15 +77,14 @@ export class Auditor {
     }
   }
 
-  /** @param isOld - whether the audit is older than this replica, whose store may then have voted already. */
-  hear(audit: Comparison | null, isOld: boolean): void {
+  hear(audit: Comparison | null, age: ComparisonAge): void {
     const { store, stops, id } = this.#parts;
     if (audit === null || audit.id === this.#heard.id || !store.hasDigest) return;
     if (this.#heard.index >= audit.index) this.#heard.cancel();
     this.#heard = { ...audit, cancel: () => undefined };
-    if ((isOld && audit.index <= stops.passed) || audit.id.startsWith(AUDIT_ID_PREFIX + id)) return;
+    if ((age !== "new" && audit.index <= stops.passed) || audit.id.startsWith(AUDIT_ID_PREFIX + id)) return;
     this.#heard.cancel = stops.add(audit.index, (end) => {
-      if (end === "met") this.#vote(audit).catch((error: unknown) => this.#warnOfFailure(error));
+      if (end === "met") this.#vote(audit, age).catch((error: unknown) => this.#warnOfFailure(error));
       else this.suspect();
       if (end === "passed") this.#comparer.abstain(audit);
     });
@@ -103,7 +103,7 @@ export class Auditor {
     let voting = null as Promise<Count> | null;
     const cancel = stops.add(audit.index, (end) => {
       // It is awaited below, unless the order fails with the same error.
-      if (end === "met") (voting = this.#vote(audit, ordering)).catch(() => undefined);
+      if (end === "met") (voting = this.#vote(audit, "new", ordering)).catch(() => undefined);
       reached.abort(null);
     });
     try {
@@ -165,8 +165,8 @@ export class Auditor {
   }
 
   /** @param ordering - the wait for the others begins only when they can hear of the audit. */
-  async #vote(audit: Comparison, ordering?: Promise<void>): Promise<Count> {
-    const { store, warn } = this.#parts;
+  async #vote(audit: Comparison, age: ComparisonAge, ordering?: Promise<void>): Promise<Count> {
+    const { store, isReadOnly, warn } = this.#parts;
     const [{ raised }, beganMs] = [this.#suspicions, this.#nowMs];
     const digest = store.digest().finally(() => {
       this.#restsUntilMs = this.#nowMs + REST_FACTOR * (this.#nowMs - beganMs);
@@ -175,9 +175,15 @@ export class Auditor {
     this.#hasAppliedForeign = false;
     this.#votingCount += 1;
     const taking = Promise.all([digest, ordering]).then(([taken]) => taken);
-    const count = await this.#comparer.vote(audit, taking).finally(() => (this.#votingCount -= 1));
+    const count = await this.#comparer.vote(audit, taking, age).finally(() => (this.#votingCount -= 1));
     const { differing, verdict } = count;
     if (verdict === "alone") return count;
+    const owners = differing.map(({ owner }) => owner).join(", ");
+    const difference = `differs from the one in ${owners} at entry ${audit.index}.`;
+    if (age !== "new" && !isReadOnly()) {
+      if (differing.length > 0) warn(`${difference} That audit was ordered before it started.`);
+      return count;
+    }
     Object.assign(this.#suspicions, { cleared: raised, attempts: 0 });
     if (differing.length === 0 && !this.#isSuspect) store.versions?.clearSuspicions();
     // The repair of an outvoted replica has its own warning.
@@ -186,9 +192,7 @@ export class Auditor {
         verdict === "tied"
           ? "No majority says which is right, so it answers nothing. Start a further replica with an empty store. Or seed from the right one."
           : "It goes on, because the votes are in its favour. See the warnings of the other one.";
-      warn(
-        `differs from the one in ${differing.map(({ owner }) => owner).join(", ")} at entry ${audit.index}. ${advice}`,
-      );
+      warn(`${difference} ${advice}`);
     }
     this.#hasWarned = differing.length > 0;
     return count;
