@@ -44,7 +44,7 @@ test("an outvoted store is saved to the cluster before each repair, until that k
     ["a", "after 1"],
     ["a", "after 2"],
   ]);
-  assert.match(warnings.join(), /set its data aside, in the keys that begin with "aside\/1\/"/u);
+  assert.match(warnings.join(), /set its data aside in the cluster.*--prefix aside\/1\//u);
 });
 
 test("an outvoted store that cannot be replaced halts unchanged, also when it restarts alone", async (t) => {

@@ -137,25 +137,29 @@ export class Repair {
 
   async #saveToCluster(): Promise<void> {
     const { keys, store, id, warn } = this.#parts;
-    const head = JSON.stringify({ id, owner: keys.log.connection.owner, position: store.position });
+    const origin = { id, owner: keys.log.connection.owner, position: store.position };
+    const head = JSON.stringify(origin);
     for (let slot = 1; slot <= COPIES_MAX; slot++) {
       const prefix = `${KEY.setAside}${slot}/`;
       if ((await keys.readText(`${prefix}head`)) !== null || !(await keys.swap(`${prefix}head`, null, head))) continue;
       try {
-        await new Snapshots(keys).putChunks(`${prefix}chunk/`, (await store.capture()).chunks);
+        const { bytes } = await new Snapshots(keys).putChunks(`${prefix}chunk/`, (await store.capture()).chunks);
+        // A kill leaves a part of the copy, which must not pass for the whole.
+        await keys.write(`${prefix}head`, { ...origin, bytes });
       } catch (error) {
         // The store still has the data, and the disks of the nodes may be full.
         await findRefusal(keys.forLastWords.removeSpan(spanOfPrefix(prefix), () => Promise.resolve(true)));
         throw error;
       }
-      return warn(`has set its data aside, in the keys that begin with ${this.#locate(prefix)}. Delete them in time.`);
+      return warn(`has set its data aside in the cluster. ${this.#adviseOn(prefix)}`);
     }
-    throw new Error(`the cluster keeps ${COPIES_MAX} earlier copies. Delete the keys ${this.#locate(KEY.setAside)}`);
+    throw new Error(`the cluster keeps ${COPIES_MAX} earlier copies. ${this.#adviseOn(KEY.setAside)}`);
   }
 
-  #locate(prefix: string): string {
+  #adviseOn(prefix: string): string {
     const { keys } = this.#parts;
-    return `"${keys.prefix}${prefix}" in the tenant "snapshots" of the keyspace ${JSON.stringify(`log.${keys.log.name}`)}`;
+    const [tenant, start] = [`--keyspace log.${keys.logArgument} --tenant snapshots`, keys.prefix + prefix];
+    return `Export them with "quorate kv export ${tenant} aside.jsonl ${start}", and delete them with "quorate kv del ${tenant} --prefix ${start}"`;
   }
 
   /** The record lies among the votes, so a trim deletes it. */

@@ -48,10 +48,15 @@ export class StoreKeys {
     return this.name === "" ? log : `the store "${this.name}" of ${log}`;
   }
 
+  /** The name of the log for a command in a message, or a placeholder if a shell would misread it. */
+  get logArgument(): string {
+    return /^\w[\w.-]*$/u.test(this.log.name) ? this.log.name : "LOG";
+  }
+
   /** Returns a command of `quorate store` for this store, for messages. */
   command(action: string, rest: string = ""): string {
-    const log = /^\w[\w.-]*$/u.test(this.log.name) ? this.log.name : "LOG";
-    return [`quorate store ${action} ${log}`, rest, this.name && `--name=${this.name}`].filter(Boolean).join(" ");
+    const words = [`quorate store ${action} ${this.logArgument}`, rest, this.name && `--name=${this.name}`];
+    return words.filter(Boolean).join(" ");
   }
 
   of(name: string): StoreKeys {
