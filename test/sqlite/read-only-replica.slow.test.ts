@@ -8,6 +8,7 @@ import { replicateSqlite } from "quorate/sqlite";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { quorate } from "../quorate/command.ts";
 import { listStore } from "../sdk/logs/list-store.ts";
+import { until } from "../server/embedded-cluster.ts";
 import { DatabaseSync, NEEDS_SQLITE } from "./stores.ts";
 
 const QUIET = { onWarning: () => undefined };
@@ -42,7 +43,8 @@ test("a replica that may only read rebuilds a touched file, and halts if it is o
 
   const store = listStore();
   await using one = await writer.replicate("list", listStore());
-  await using other = await writer.replicate("list", listStore());
+  const otherStore = listStore();
+  await using other = await writer.replicate("list", otherStore);
   await using wrong = await reader.replicate("list", store, QUIET);
   await one.call("a");
   await Promise.all([other.barrier(), wrong.barrier()]);
@@ -50,4 +52,14 @@ test("a replica that may only read rebuilds a touched file, and halts if it is o
   const [{ differing }] = await Promise.all([one.compare(), once(wrong.ended, "abort")]);
   assert.deepEqual(differing, []);
   await assert.rejects(wrong.barrier(), { code: "HALTED", message: /is outvoted.*may not write/u });
+
+  // The marker lies behind a store that has the next entry, so only the audit can tell its restart.
+  await one.call("b");
+  const keys = writer.tenants("log.list").at("snapshots");
+  await keys.put("order/audit", JSON.stringify({ index: 3, id: "audit-hourly" }));
+  await until("both writers have voted", async () => (await keys.count({ prefix: "vote/" })).count === 4);
+  await other.barrier();
+  const disk = { position: otherStore.disk.position, list: ["rotten", "b"] };
+  await using restarted = await reader.replicate("list", listStore(disk), QUIET);
+  await assert.rejects(restarted.barrier(), { code: "HALTED", message: /is outvoted/u });
 });

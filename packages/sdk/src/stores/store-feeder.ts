@@ -221,6 +221,7 @@ export class StoreFeeder<Command, Result> {
       );
     await Promise.all([this.#reporter.flush(), findRefusal(succeedHalted(this.#keys, store.place.index))]);
     await this.#rebuildIfUnverifiable();
+    await this.#reviewLastAudit(audit);
     await this.witness?.start();
     this.state.enter("following");
     this.#listener.started();
@@ -238,6 +239,13 @@ export class StoreFeeder<Command, Result> {
     this.place = LOG_START;
     this.#stops.pass(0);
     this.standing.noteLoaded();
+  }
+
+  /** A replica that may only read cannot record that it was outvoted. But it may still stand where that happened. */
+  async #reviewLastAudit(audit: Comparison | null): Promise<void> {
+    const store = this.#store;
+    if (this.#isReadOnly && store.hasDigest && this.place.index > 0 && audit?.index === this.place.index)
+      await this.comparer.review(audit, store.digest(), "revisited");
   }
 
   async #registerLater(): Promise<void> {

@@ -132,7 +132,7 @@ export class Comparer {
     const found: MarkerComparison["found"] = { latest: null };
     const comparison = { index: marker.index, id: MARKER_ID_PREFIX + marker.revision! };
     const digest = store.digest();
-    const counting = age === "new" ? this.vote(comparison, digest, age, found) : this.#review(comparison, digest, age);
+    const counting = age === "new" ? this.vote(comparison, digest, age, found) : this.review(comparison, digest, age);
     const done = counting.then(({ isUpheld, isOutvoted }) => {
       // The repair of an outvoted replica has its own warning.
       if (!isUpheld && !isOutvoted)
@@ -310,8 +310,8 @@ export class Comparer {
     return { owner: keys.log.connection.owner, digest: fingerprintOf(await taking, store.digestVersion), isSuspect };
   }
 
-  /** Counts the stored votes at an old marker. They never acquit the store, because one of them may be its own. */
-  async #review(comparison: Comparison, taking: Promise<string>, age: ComparisonAge): Promise<Tally> {
+  /** Counts the stored votes of an old comparison. They never acquit the store, because one of them may be its own. */
+  async review(comparison: Comparison, taking: Promise<string>, age: ComparisonAge): Promise<Tally> {
     const { keys, standing } = this.#parts;
     const ownVote = await this.#makeVote(taking);
     // The marker may be only just older than this replica.
