@@ -96,3 +96,17 @@ test("a worker that keeps only two marks knows no later first date than the queu
     { seed: 1, numRuns: 300 },
   );
 });
+
+test("a new mark that is due does not keep a worker from listing the earlier ones", async () => {
+  const marks = new EarlyMarks();
+  const markAt = (dateMs: number) => ({
+    key: keys.takenKey(`${dateMs}`),
+    modRevision: 1,
+    value: Buffer.from(dueMark(dateMs)),
+  });
+  await marks.refill(async () => ({ marks: [markAt(5)], restFromMs: 5 }));
+  marks.add(markAt(9));
+  assert.equal(marks.needsRefill(10), false, "the listed mark comes first");
+  marks.remove(markAt(5).key, 1);
+  assert.equal(marks.needsRefill(10), true);
+});

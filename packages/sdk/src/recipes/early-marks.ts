@@ -34,9 +34,9 @@ export class EarlyMarks {
     return this.#byDate.minKey()?.dateMs ?? Infinity;
   }
 
-  /** Whether marks may be due at this date, although none of those here is. */
+  /** Whether marks that are not here may be due at this date, and before all that are. New marks must not starve them. */
   needsRefill(dateMs: number): boolean {
-    return this.#restFromMs <= dateMs && dateMs < this.#firstKeptMs;
+    return this.#restFromMs <= dateMs && this.#restFromMs < this.#firstKeptMs;
   }
 
   async refill(list: () => Promise<MarkList>): Promise<void> {
