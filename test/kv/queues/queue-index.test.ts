@@ -53,3 +53,15 @@ test("the index lists what a search of the queue would find, whatever changes wh
     { seed: 1, numRuns: 200 },
   );
 });
+
+test("the labels of failed jobs do not delay the index of a queue that other workers keep emptying", (t) => {
+  t.after(lowerKnobs({ "queues.keysPerSlice": 2 }));
+  const log = new LogOfOne();
+  for (const failed of ["1", "2", "3"]) log.put(keys.labelKey(failed), `label ${failed}`);
+  const isComplete = ["4", "5", "6"].some((job) => {
+    log.put(keys.jobKey(job), "{}");
+    log.apply({ kind: "delete", range: { kind: "key", from: keys.jobKey(job), end: "" }, limit: 0, flags: 0 });
+    return log.query({ kind: "queue", queue: "mails", list: "free", after: "", limit: 0 }).next === "";
+  });
+  assert.ok(isComplete);
+});

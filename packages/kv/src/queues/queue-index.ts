@@ -74,12 +74,14 @@ class QueueIndex {
   buildSlice(): boolean {
     if (this.#builtTo === null) return true;
     const endCount = this.builtCount + KEYS_PER_SLICE.value;
-    for (const { key } of this.#store.statesIn(this.#keys.watchedRange, this.#builtTo, false)) {
-      if (this.builtCount >= endCount) return false;
-      this.update(key);
-      this.builtCount += 1;
-      this.#builtTo = key;
-    }
+    // Failed jobs keep their labels. With those, an index that is dropped whenever its queue is empty might never be complete.
+    for (const prefix of [this.#keys.jobsPrefix, this.#takenPrefix])
+      for (const { key } of this.#statesUnder(prefix, this.#builtTo)) {
+        if (this.builtCount >= endCount) return false;
+        this.update(key);
+        this.builtCount += 1;
+        this.#builtTo = key;
+      }
     this.#builtTo = null;
     return true;
   }
@@ -97,8 +99,7 @@ class QueueIndex {
 
   hasNoJobs(): boolean {
     if (this.#free.size > 0) return false;
-    const jobs = toBounds({ kind: "prefix", from: this.#keys.jobsPrefix, end: "" });
-    return this.#store.statesIn(jobs, "", false).next().done === true;
+    return this.#statesUnder(this.#keys.jobsPrefix, "").next().done === true;
   }
 
   *freeJobs(after: string): Generator<KeyState> {
@@ -107,6 +108,10 @@ class QueueIndex {
 
   *marks(): Generator<KeyState> {
     for (const [, key] of this.#marks.from(-Infinity)) yield this.#store.get(key)!;
+  }
+
+  #statesUnder(prefix: string, after: string): Generator<KeyState, void, undefined> {
+    return this.#store.statesIn(toBounds({ kind: "prefix", from: prefix, end: "" }), after, false);
   }
 
   #setMark(key: string, dateMs: number | null): void {
