@@ -56,12 +56,19 @@ test("overwrites on three disks of the planned size change no leader, and no fol
   for (const node of nodes) assert.equal(node.replica()!.status().counters["snapshots-installed"] ?? 0, 0);
 });
 
-test("a leader whose small disk is too slow to end its shortage in time lets its peers serve the writes", async (t) => {
-  const cluster = await startCluster(t, { nodes: 3, groups: 0, limitMs: 600_000 });
-  const [q, leader] = [cluster.connect(), await cluster.leader()];
-  leader.disk.memory.bytesMax = Math.ceil(2.2 * KEYS * VALUE.length) + 6 * SEGMENT_BYTES;
-  leader.disk.limitWrites(20, "snapshot/");
-  await cluster.world.sleep(1_500);
-  for (let count = 0; count < 3 * KEYS; count++) await q.kv.put(`key ${count % KEYS}`, VALUE);
-  assert.notEqual(await cluster.leader(), leader);
-});
+for (const { what, bytesPerMs, writers } of [
+  { what: "is too slow to end its shortage in time", bytesPerMs: 20, writers: 1 },
+  { what: "has one shortage after the other", bytesPerMs: 1_100, writers: WRITERS },
+])
+  test(`a leader whose small disk ${what} lets its peers serve the writes`, async (t) => {
+    const cluster = await startCluster(t, { nodes: 3, groups: 0, limitMs: 600_000 });
+    const [q, leader] = [cluster.connect(), await cluster.leader()];
+    leader.disk.memory.bytesMax = Math.ceil(2.2 * KEYS * VALUE.length) + 6 * SEGMENT_BYTES;
+    leader.disk.limitWrites(bytesPerMs, "snapshot/");
+    await cluster.world.sleep(1_500);
+    async function overwrite(writer: number): Promise<void> {
+      for (let count = writer; count < 3 * KEYS; count += writers) await q.kv.put(`key ${count % KEYS}`, VALUE);
+    }
+    await Promise.all(Array.from({ length: writers }, (_, writer) => overwrite(writer)));
+    assert.notEqual(await cluster.leader(), leader);
+  });

@@ -17,6 +17,8 @@ const HANDOVER_ATTEMPTS_MAX = 3;
  * Peers with ample space take over within the default timeout of a client. Those that are low on it would soon wait too.
  */
 const PASSING_MS_MAX = { amplePeers: 4_000, lowPeers: 30_000 };
+/** A shorter gap between two shortages may fall between two retries of a client. Beside ample peers, they count as one. */
+const GAP_MS_MIN = 1_000;
 
 const WORST_FIRST = ["overdrawn", "strained", "full", "low"] as const;
 
@@ -41,7 +43,10 @@ export class FullDiskPolicy {
   #wasLeader = false;
   /** Since when only the shortage of this leader has delayed writes; Infinity if it does not. */
   #delaysSinceMs = Infinity;
-  #delayMsMax = PASSING_MS_MAX.lowPeers;
+  /** Since when the delay is interrupted, while `#delaysSinceMs` is kept for the next shortage; otherwise Infinity. */
+  #gapSinceMs = Infinity;
+  /** As of the last turn in which this leader delayed writes. */
+  #peerSpace: keyof typeof PASSING_MS_MAX = "lowPeers";
   #lastAttemptMs = -Infinity;
   /** The voter that leadership is being handed over to; 0 if no voter can take it. */
   #successor = 0;
@@ -56,10 +61,8 @@ export class FullDiskPolicy {
     const { engine, diskShortage } = this.#context;
     const own = diskShortage();
     const delays = own.isPassing && (isLeader || this.#avoidsLeading) && !this.lacksQuorum(members);
-    this.#delaysSinceMs = delays ? Math.min(this.#delaysSinceMs, nowMs) : Infinity;
-    if (delays)
-      this.#delayMsMax = PASSING_MS_MAX[this.#needs(members, this.#hasLevel("low")) ? "lowPeers" : "amplePeers"];
-    const avoidsLeading = isLasting(own) || nowMs >= this.#delaysSinceMs + this.#delayMsMax;
+    this.#trackDelay(nowMs, delays, members);
+    const avoidsLeading = isLasting(own) || nowMs >= this.#handoverMs;
     this.#wasLeader = isLeader;
     if (avoidsLeading !== this.#avoidsLeading) {
       this.#avoidsLeading = avoidsLeading;
@@ -78,10 +81,25 @@ export class FullDiskPolicy {
     this.#failedAttempts = this.#successor === 0 && candidates.length > 0 ? this.#failedAttempts + 1 : 0;
   }
 
+  #trackDelay(nowMs: number, delays: boolean, members: Members): void {
+    if (nowMs >= this.#gapSinceMs + GAP_MS_MIN) this.#delaysSinceMs = Infinity;
+    if (delays) {
+      this.#delaysSinceMs = Math.min(this.#delaysSinceMs, nowMs);
+      this.#peerSpace = this.#needs(members, this.#hasLevel("low")) ? "lowPeers" : "amplePeers";
+    } else if (this.#peerSpace === "lowPeers") this.#delaysSinceMs = Infinity;
+    const isInGap = !delays && this.#delaysSinceMs < Infinity;
+    this.#gapSinceMs = isInGap ? Math.min(this.#gapSinceMs, nowMs) : Infinity;
+  }
+
+  /** When the present passing shortage makes this node hand over; Infinity if there is none. */
+  get #handoverMs(): number {
+    return this.#gapSinceMs === Infinity ? this.#delaysSinceMs + PASSING_MS_MAX[this.#peerSpace] : Infinity;
+  }
+
   /** When the next attempt to hand over leadership is due; Infinity if none is needed. */
   get dueMs(): number {
     if (!this.#wasLeader) return Infinity;
-    return this.#avoidsLeading ? this.#lastAttemptMs + HANDOVER_RETRY_MS : this.#delaysSinceMs + this.#delayMsMax;
+    return this.#avoidsLeading ? this.#lastAttemptMs + HANDOVER_RETRY_MS : this.#handoverMs;
   }
 
   /**
