@@ -123,6 +123,7 @@ test("no other file searches a message, unless it comes from another program", (
     "app/src/runner/room-calls.ts", // V8
     "base/src/reasons.ts",
     "base/src/resource-failure.ts", // V8
+    "base/src/text/hide-credentials.ts", // URLs that any program may have quoted
     "cli/src/shared/load-machines.ts", // Node.js
     "machine/src/suite/subject.ts", // V8
     "sdk/src/app/room-errors.ts", // the user's own refusal

@@ -13,10 +13,10 @@ test("an error names the node or process to turn to, if that is known, and says 
   assert.match(folderInUse("data", 0).message, /another process/);
 });
 
-test("an unreadable image counts as damage, unless Quorate has found that the program is at fault", () => {
+test("an unreadable image is blamed on the machines, unless Quorate has named another cause", () => {
   const newer = new QuorateError("LOG_NEWER", "not-applied", "version 9");
   assert.equal(unreadableImage(1, 5, newer), newer);
   const foreign = Object.assign(new Error("from a user's machine"), { code: "BAD_OPTION" });
-  for (const cause of [new QuorateError("BAD_COMMAND", "not-applied", "nonsense"), foreign])
-    assert.equal(unreadableImage(1, 5, cause).code, "LOG_CORRUPT");
+  for (const cause of [new QuorateError("LOG_CORRUPT", "not-applied", "nonsense"), foreign])
+    assert.equal(unreadableImage(1, 5, cause).code, "MACHINE_FAULT");
 });

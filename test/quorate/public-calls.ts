@@ -41,7 +41,7 @@ const ROOM = { name: "seats", state: { owner: "" }, methods: {} };
 const TABLE = { name: "notes", record: quorate.typed(), key: "id", indexes: { byTag: ["tag"] } };
 const QUEUE = { name: "mails", job: quorate.typed() };
 const ACTOR = { name: "cart", initial: 0, handle: () => [0, 0] };
-const STORE = { open: () => null, apply: () => [], setPosition: run, save: run, load: run, close: run };
+const STORE = { open: () => "", apply: () => [], setPosition: run, save: run, load: run, close: run };
 
 export const sum = quorate.fromReducer(REDUCER);
 export const sums = quorate.keyed(quorate.fromReducer({ ...REDUCER, name: "sums" }));

@@ -198,6 +198,18 @@ export const GUARANTEES: readonly Removal[] = [
     test: "test/cluster/acknowledged-writes.test.ts",
   },
   {
+    guarantee: "A client stays with its cluster",
+    without: "a client continues in a cluster that it has found not to be a successor",
+    patches: [
+      {
+        file: "packages/client/src/connections/cluster-choice.ts",
+        anchor: "else if (verdict.objection === null) this.#choose(candidate.id);",
+        replacement: 'else if (verdict.objection !== "") this.#choose(candidate.id);',
+      },
+    ],
+    test: "test/cluster/succession.slow.test.ts",
+  },
+  {
     guarantee: "A replica in doubt",
     without: "a barrier passes although the store is in doubt",
     patches: [

@@ -120,15 +120,11 @@ export class AssembledNode {
     this.effects = new NodeEffects(context, standbyCheck);
     this.dates = new NodeDates(context);
     const deploys = new NodeDeploys(context);
-    const onFault = (group: number, fault: MachineFault): void => {
-      hooks.onMachineFault?.(group, fault);
-      this.#machineErrors.add(group, fault);
-    };
     const { cpuMs = (): number => 0 } = options;
     this.health = new NodeHealth({ ...context, cpuMs, catalog: () => this.keyedGroups.catalog });
     this.#slowMachines = new SlowMachines(context, { cpuMs, pulse: this.#options.pulse }, options.tracer);
-    const runs = (this.runs = this.#createRuns(onFault));
-    this.machines = this.#createMachines(deploys, onFault);
+    const runs = (this.runs = this.#createRuns());
+    this.machines = this.#createMachines(deploys);
     this.#historyTrimmer = new HistoryTrimmer(context);
     this.keyedGroups = this.#createKeyedGroups();
     this.#members = this.#createMembers();
@@ -345,16 +341,21 @@ export class AssembledNode {
     });
   }
 
-  #createRuns(onFault: (group: number, fault: MachineFault) => void): NodeRuns {
+  readonly #onFault = (group: number, fault: MachineFault): void => {
+    this.#options.hooks.onMachineFault?.(group, fault);
+    this.#machineErrors.add(group, fault);
+  };
+
+  #createRuns(): NodeRuns {
     const { id, clock, runnerLimits: limits = {}, hostLimits } = this.#options;
     const handOver = (replicas: readonly Replica[]): Promise<void> => {
       this.health.avoidLeading("it could not run the application");
       return handOverAll(clock, id, replicas, hostLimits.protocol.electionTimeoutMs);
     };
-    return new NodeRuns({ ...this.#context, limits, onFault, handOver });
+    return new NodeRuns({ ...this.#context, limits, onFault: this.#onFault, handOver });
   }
 
-  #createMachines(deploys: NodeDeploys, onFault: (group: number, fault: MachineFault) => void): GroupMachines {
+  #createMachines(deploys: NodeDeploys): GroupMachines {
     const { runs } = this;
     return new GroupMachines({
       ...this.#options,
@@ -369,7 +370,7 @@ export class AssembledNode {
       },
       onUnfinished: (group) => this.transactions.noteUnfinished(group),
       onEvicted: (group, sessions) => reportEviction(this.#context, group, sessions),
-      onFault,
+      onFault: this.#onFault,
     });
   }
 

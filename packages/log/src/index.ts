@@ -25,7 +25,7 @@ export type { DiskFault, DiskOperation } from "./disk/disk-fault.ts";
 export type { SyncedBytes } from "./disk/memory-file.ts";
 export type { Identity } from "./host/identity.ts";
 export { createHost } from "./host/host.ts";
-export type { DiskShortage, DiskUse, FailedGroup, Host, HostStatus, StoredGroup } from "./host/host-interface.ts";
+export type { DiskUse, FailedGroup, Host, HostStatus, StoredGroup } from "./host/host-interface.ts";
 export type { DataStatus } from "./host/upkeep/upkeep.ts";
 export type { NodeSilence } from "./host/node-watch.ts";
 export { type EngineSettings, type HostOptions, initialMembers, type ReplicaOptions } from "./host/host-options.ts";
@@ -82,5 +82,5 @@ export type {
   Step,
 } from "./transport/fault-messages.ts";
 export type { ReplicaHoldings, Timeline, Timelines } from "./host/timeline.ts";
-export type { Shortage, ShortageLevel } from "./shortage.ts";
+export type { DiskShortage, Shortage, ShortageLevel } from "./shortage.ts";
 export type { LeaseHolder } from "./store/backup-pins.ts";

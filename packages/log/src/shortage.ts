@@ -16,6 +16,15 @@ export interface Shortage {
   readonly isPassing: boolean;
 }
 
+/** Deleting `bytesToDelete` ends it, and so does adding `bytesToAdd`. */
+export interface DiskShortage extends Shortage {
+  /** Null if the node lacks the space to drop deleted data, and 0 if its checkpoints are about to free enough. */
+  readonly bytesToDelete: number | null;
+  readonly bytesToAdd: number;
+  /** What frees space without an operator, such as "a checkpoint of group 2". */
+  readonly waitsFor: string;
+}
+
 export type Resource = "disk" | "memory";
 
 export const NO_SHORTAGE: Shortage = { level: "none", isPassing: false };

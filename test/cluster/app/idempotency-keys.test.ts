@@ -111,7 +111,7 @@ test("transact shares its results with clients that know no request", async (t) 
 test("a write that cannot obey a key fails, and changes nothing", async (t) => {
   const { q } = await startApp(t, app, ALONE);
   const keys = q.keyspace("keys");
-  const replica = await q.replicate("events", { open: () => null, apply: (entries) => entries });
+  const replica = await q.replicate("events", { open: () => "", apply: (entries) => entries });
   const limiter = rateLimiter(q, "a", { limit: 1, periodMs: 1_000 });
   const writes = [
     ...[q.kv, keys].flatMap((store) => [

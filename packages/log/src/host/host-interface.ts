@@ -3,7 +3,7 @@ import type { Done } from "../disk/disk.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { SnapshotProgress } from "../transfer/receive.ts";
 import type { Relay } from "../transport/transport.ts";
-import type { Shortage } from "../shortage.ts";
+import type { DiskShortage } from "../shortage.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { NodeSilence } from "./node-watch.ts";
@@ -24,15 +24,6 @@ export interface StoredGroup {
    * deleted.
    */
   readonly hasLeft: boolean;
-}
-
-/** Deleting `bytesToDelete` ends it, and so does adding `bytesToAdd`. */
-export interface DiskShortage extends Shortage {
-  /** Null if the node lacks the space to drop deleted data, and 0 if its checkpoints are about to free enough. */
-  readonly bytesToDelete: number | null;
-  readonly bytesToAdd: number;
-  /** What frees space without an operator, such as "a checkpoint of group 2". */
-  readonly waitsFor: string;
 }
 
 export interface DiskUse {

@@ -12,7 +12,7 @@ import type { DeferredCalls } from "../transactions/deferred-calls.ts";
 import { parseQuery } from "./connection.ts";
 import type { SqlInput } from "../types.ts";
 
-/** Drizzle's `SQLiteRaw`. Its `then` calls `execute`. */
+/** A raw query of Drizzle. Its `then` calls `execute`. */
 interface RawQuery {
   execute(): Promise<unknown>;
   getQuery(): { readonly sql: string; readonly params: SqlInput[] };

@@ -220,7 +220,7 @@ function returnRawRowsAsObjects(session: Session): void {
   };
 }
 
-/** The proxy driver wraps each error in a `DrizzleQueryError`. The drivers for files wrap only that of a raw `run`, in a `DrizzleError`. */
+/** The proxy driver wraps each error in one of Drizzle's own. The drivers for files wrap only that of a raw `run`. */
 function wrapErrorsAsOnFile(session: Session): void {
   const { prepareQuery, run } = session;
   session.prepareQuery = function (this: Session, ...values) {

@@ -147,7 +147,7 @@ export class Upgrades {
     const logVersion = versions.find(([machine]) => machine === SESSION_MACHINE)?.[1];
     return versions.flatMap(([machine, version]) => {
       try {
-        return composite.activation(machine, version, logVersion);
+        return [composite.activation(machine, version, logVersion)];
       } catch (thrown) {
         // If the leader stopped, each of its successors would stop too.
         this.#context.onUnprepared(machine, version, thrown);
