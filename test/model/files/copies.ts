@@ -18,6 +18,7 @@ export interface Pace {
 
 /** How long a node may keep the files of a reader whose connection has ended. */
 const KEPT_MS = 12_000;
+const RENEWAL_MS = 2_000;
 
 export class Copies {
   /** Until when the nodes may keep files for readers that have not finished. */
@@ -130,7 +131,13 @@ export class Copies {
     const parts: Uint8Array[] = [];
     for (let position = 0, bytesTotal = Infinity; position < bytesTotal; position += parts.at(-1)!.length) {
       if (parts.length === abandonsAfter) return null;
-      if (slot > 0 && parts.length <= 1) await this.#run.world.sleep(pauseMs);
+      // The first pause is that of a client which renews no lease, as those of 0.8.0.
+      if (freezes && parts.length === 1) {
+        for (let leftMs = pauseMs; leftMs >= 0 && process.isAlive; leftMs -= RENEWAL_MS) {
+          replica.renewSnapshot!(slot, holder);
+          await this.#run.world.sleep(Math.min(leftMs, RENEWAL_MS));
+        }
+      } else if (slot > 0 && parts.length <= 1) await this.#run.world.sleep(pauseMs);
       const read = () =>
         ask<SnapshotChunk>(process, (done) => replica.snapshot(slot, position, revision, done, holder));
       // A replica that closes gives up its frozen state. Only the next answer shows that it has closed.
