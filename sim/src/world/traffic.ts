@@ -37,6 +37,8 @@ interface Rule {
 /** Lets tests drop, hold or record packets. */
 export class Traffic {
   readonly #rules = new Set<Rule>();
+  /** By client: the replies that are released, but not delivered yet. As on a socket, later ones must not overtake them. */
+  readonly #releasedReplies = new WeakMap<Process, number>();
 
   intercept(action: Rule["action"], matches: Rule["matches"]): Interception {
     const rule: Rule = { action, matches, packets: [], held: [] };
@@ -78,7 +80,7 @@ export class Traffic {
         opened: (hello) => events.opened(hello),
         receiving: () => events.receiving?.(),
         received: (original) => {
-          if (this.#rules.size === 0) return events.received(original);
+          if (this.#rules.size === 0 && !this.#releasedReplies.get(process)) return events.received(original);
           const frame = structuredClone(original);
           this.#pass({ kind: "reply", from: node, to: client, frame }, process, () => isOpen && events.received(frame));
         },
@@ -109,9 +111,21 @@ export class Traffic {
     for (const { action, matches, packets, held } of this.#rules) {
       if (!matches(packet)) continue;
       packets.push(packet);
-      if (action === "hold") held.push(() => process.clock.after(0, deliver));
+      if (action === "hold") held.push(() => this.#release(packet, process, deliver));
       if (action !== "record") return;
     }
-    deliver();
+    if (packet.kind === "reply" && this.#releasedReplies.get(process)) this.#release(packet, process, deliver);
+    else deliver();
+  }
+
+  #release({ kind }: Packet, process: Process, deliver: () => void): void {
+    const count = (change: number): void => {
+      if (kind === "reply") this.#releasedReplies.set(process, (this.#releasedReplies.get(process) ?? 0) + change);
+    };
+    count(1);
+    process.clock.after(0, () => {
+      count(-1);
+      deliver();
+    });
   }
 }
