@@ -182,6 +182,13 @@ for (const { code, what, wrong, advice, right } of [
     advice: /set "versionMin: 2"/u,
     right: { machines: [counterOf(3, 2)] },
   },
+  {
+    code: "MACHINE_FAULT",
+    what: "a machine throws in its restore",
+    wrong: { machines: [{ ...counter, restore: () => assert.fail("the index cannot be built") }] },
+    advice: /"counter" threw.*keep the data folder\. Correct the machine/u,
+    right: { machines: [counter] },
+  },
 ]) {
   adviceTest(code, what, async ({ cluster, fails }) => {
     await fails(advice, wrong);
