@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import { STORE_VERSIONS } from "@quorate/sdk";
 import { sqlCommand } from "quorate/sqlite";
@@ -220,6 +221,7 @@ test(
       true,
     );
     const random = seededRandom(1);
+    const outside = AsyncLocalStorage.snapshot();
     const draw = () =>
       random() < 0.2
         ? [`${["SAVEPOINT", "ROLLBACK TO", "RELEASE"][Math.floor(3 * random())]} s`]
@@ -236,7 +238,8 @@ test(
       async function work(tx) {
         const answers = [];
         for (const [sql, values] of statements) {
-          if (random() < 0.2) await replicas[at].run("SELECT random()");
+          // Another caller's entry needs the connection, so the transaction must replay its statements.
+          if (random() < 0.2) await outside(() => replicas[at].replica.call(sqlCommand([["SELECT random()"]])));
           answers.push(
             await tx.run(sql, values).then(
               ({ arrays }) => arrays,
