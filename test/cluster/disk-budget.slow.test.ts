@@ -148,7 +148,7 @@ test("an idle store gives up its log once other data needs the space", async (t)
   await world.sleep(70_000);
   const readFirst = async () => (await q.log("ring").read({ limit: 1 }))[0].index;
   assert.equal(await readFirst(), 1, "there is no shortage yet");
-  for (let key = 0; key < 155; key++, await world.sleep(30)) await q.keyspace("files").put(`${key}`, VALUE);
+  for (let key = 0; key < 165; key++, await world.sleep(30)) await q.keyspace("files").put(`${key}`, VALUE);
   await world.sleep(70_000);
   assert.equal(await readFirst(), 40);
 });
