@@ -87,7 +87,11 @@ test("replicas of SQLite have private files, which survive a crash but not the r
   const [printed, counts] = [[], []];
   async function client(q, { number, faults }) {
     const db = await replicateSqlite(q, "shop", join(folder, "replica.db"));
-    if (number === 3) assert.equal(db.readLocal("SELECT 1 FROM orders WHERE id = 101").rows.length, 1);
+    if (number === 3) {
+      // Only a file that has survived the crash is in doubt.
+      assert.throws(() => db.readLocal(COUNT), { code: "TOO_STALE" });
+      assert.equal((await db.read("SELECT 1 FROM orders WHERE id = 101")).rows.length, 1);
+    }
     await db.transaction((tx) => tx.run("INSERT INTO orders VALUES (?)", [100 + number]));
     if (number === 1) await faults.crash();
     await db.backup(join(folder, "backup.db"));

@@ -145,7 +145,7 @@ function createUpkeep({ bytes = 2_000, isDiskFull = false, snapshotBytes = 0, li
     options: { clock, limits: { ...LOG_LIMITS, logBytesMax: 1_000 }, walLimits: { segmentBytes: 1_000 } },
     wal,
     space: {
-      account: {},
+      account: { shortage: { isPassing: false } },
       isLogTooLong: isDiskFull,
       get isFull() {
         return wal.isDiskFull;
