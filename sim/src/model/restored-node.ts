@@ -9,6 +9,7 @@ import { PATIENT } from "../facts/patience.ts";
 import { LAST_RELEASE, machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";
 import { hostLimitsOf, sessionLimitsOf } from "./node-limits.ts";
 import { ObservedReplica } from "../world/observed-replica.ts";
+import { servedOf } from "../world/node-replicas.ts";
 
 export const RESTORED_CLUSTER = "restored";
 /** The only node of a restored cluster. */
@@ -59,7 +60,7 @@ export async function startRestoredNode(
     portLimits: {},
     hooks: {
       beforeOpen: (options) => ({ ...options, observer: new ObservedReplica(id, options.group, observer) }),
-      serve: (replica) => replica,
+      serve: (replica) => servedOf(replica, false),
       onFailed: fail,
       onGroupFailed: fail,
       onError: fail,
