@@ -79,7 +79,7 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
 export interface NodeHooks {
   /** Called before a replica is opened. Returns the options to use, for instance with an observer. */
   readonly beforeOpen: (options: ReplicaOptions) => ReplicaOptions;
-  /** Called when a replica is open. Returns the interface through which clients reach it. */
+  /** Called when a replica is open. Returns what clients reach: a plain object, which the node's parts copy. */
   readonly serve: (replica: Replica) => ServedReplica;
   /** Called once if the node stops permanently after `start` has resolved. */
   readonly onFailed: (error: QuorateError) => void;
