@@ -3,7 +3,7 @@ export const USAGE = `usage: npm run bench -- NAME [OPTION]... [--json]
 
 peers: keys, locks, applications and state machines beside etcd, Redlock, Postgres and hashicorp/raft, and the cost of servers at rest
     [--rounds N] [--seconds N] [--only LOAD,...] [--peers PEER,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH]
-    with --only library, also [--sides Quorate,raft] [--warm-up SECONDS] [--profile FOLDER]
+    with --only library, also [--sides Quorate,other,raft] [--warm-up SECONDS] [--profile FOLDER]
 counts: function calls, allocations and wake-ups: under load, at rest and for a lone caller
     [--only CALL,...] [--against CHECKOUT] [--callers N] [--rounds N] [--folder PATH]
 overload: successes and latencies at multiples of the capacity

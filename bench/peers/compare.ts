@@ -80,22 +80,22 @@ const CURVE = { name: "put-256", callers: [1, 4, 16, 64, 256, 1_024], seconds: 2
 type Runs = Map<string, Map<string, StepResult[][]>>;
 
 export async function comparePeers(options: PeersOptions): Promise<object> {
-  const { peers, plot } = options;
+  const { against, peers = against === undefined ? PEERS : [], plot } = options;
   const only = options.only.flatMap((name) => (name === "library" ? Object.keys(LIBRARY_CASES) : name));
   const names = Object.keys({ ...CASES, ...TAIL_CASES, ...LOCK_CASES, ...LIBRARY_CASES });
   const unknown = only.find((name) => !names.includes(name));
   if (unknown !== undefined) throw new Error(`--only ${unknown}: the loads are ${names.join(", ")}`);
-  const unknownPeer = peers?.find((name) => !PEERS.includes(name));
+  const unknownPeer = peers.find((name) => !PEERS.includes(name));
   if (unknownPeer !== undefined) throw new Error(`--peers ${unknownPeer}: the peers are ${PEERS.join(", ")}`);
   const choose = (cases: object): string[] =>
     Object.keys(cases).filter((name) => only.length === 0 || only.includes(name));
   const folder = mkdtempSync(join(resolve(options.folder), "quorate-test-peers-"));
-  const inFolder = { ...options, folder };
+  const inFolder = { ...options, peers, folder };
   try {
     const rows: object[] = [];
     if (plot !== undefined || choose({ ...CASES, ...TAIL_CASES }).length > 0) {
       const finders = { bare: () => bare, etcd: () => findEtcd(folder), Postgres: findPostgres };
-      const systems = findSystems(options, finders);
+      const systems = findSystems(inFolder, finders);
       const etcd = systems.get("etcd");
       if (etcd !== undefined) systems.set("face", faceOf(THIS_CHECKOUT, etcd)).set("bare gRPC", bareGrpcOf(etcd));
       const runs = await runAll(systems, inFolder);
@@ -109,7 +109,7 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
     }
     for (const name of choose(LOCK_CASES)) {
       const finders = { Redlock: () => findLockPeer("Redlock"), etcd: () => findLockPeer("etcd") };
-      rows.push(...(await compareLocks(name, findSystems(options, finders), inFolder)));
+      rows.push(...(await compareLocks(name, findSystems(inFolder, finders), inFolder)));
     }
     for (const name of choose(LIBRARY_CASES)) rows.push(...(await compareLibraries(name, options.library, inFolder)));
     return { rounds: options.rounds, rows };
@@ -120,7 +120,7 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
 
 /** Returns Quorate and those of the chosen peers that can run. A finder returns the reason if its peer cannot. */
 function findSystems(
-  { against, peers = against === undefined ? PEERS : [] }: PeersOptions,
+  { against, peers }: { readonly against: string | undefined; readonly peers: readonly string[] },
   finders: Readonly<Record<string, () => System | string>>,
 ): Map<string, System> {
   const systems = new Map([["Quorate", quorateOf(THIS_CHECKOUT)]]);

@@ -12,8 +12,8 @@ export const WITHOUT_SMOKE_RUN: readonly string[] = ["scale"];
 export const SMOKE_RUNS: Readonly<Record<"calls" | "data" | "clusters", readonly SmokeRun[]>> = {
   calls: [
     {
-      commands: ["peers --only library-1 --sides Quorate --keys 100 --rounds 1 --warm-up 0.2 --seconds 0.5"],
-      figure: /"opsPerSecond":\d/u,
+      commands: ["peers --only library-1 --against . --keys 100 --rounds 1 --warm-up 0.2 --seconds 0.5"],
+      figure: /"rateRatios":\{"other":\d/u,
     },
     { commands: ["peers --only get-256 --peers bare --keys 100 --rounds 1"], figure: /"cpuMicrosPerOp":\d/u },
     { commands: ["counts --only put --callers 4 --rounds 2"], figure: /"functionCalls":[1-9]/u },

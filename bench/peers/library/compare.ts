@@ -1,15 +1,16 @@
-/** Compares a reducer on embedded nodes with a state machine on hashicorp/raft. */
+/** Compares a reducer on embedded nodes with the same in another checkout, and with a state machine on hashicorp/raft. */
 import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { THIS_CHECKOUT } from "../../checkout.ts";
 import { median } from "../../median.ts";
 import { rounded } from "../../rounded.ts";
 import { buildGo } from "../build-go.ts";
 import { readLocally, recoverFollowers, takeSnapshots } from "./events.ts";
-import { type Figures, type Load, runLoad } from "./run.ts";
+import { type Figures, type Load, runLoad, type Side } from "./run.ts";
 
 export interface LibraryOptions {
-  /** The default is both, unless `--peers` leaves out raft. */
+  /** The default is Quorate, the other checkout if there is one, and raft if it is among the peers. */
   readonly sides: readonly string[] | undefined;
   /** These replace the values of each load. */
   readonly entries: number | undefined;
@@ -35,18 +36,33 @@ const RAFT_WARM_UP_SECONDS = 1;
 /** A median would hide a single bad round. */
 const SUMMED: readonly string[] = ["failed", "elections", "locksLost"];
 
-/** Returns the command of a member for each side that can run. */
-function findSides(names: readonly string[], folder: string): Map<string, readonly string[]> {
-  const unknown = names.find((name) => name !== "Quorate" && name !== "raft");
-  if (unknown !== undefined) throw new Error(`--sides ${unknown}: the sides are Quorate and raft`);
+const SIDES: readonly string[] = ["Quorate", "other", "raft"];
+
+interface Comparison {
+  readonly folder: string;
+  readonly rounds: number;
+  readonly peers: readonly string[];
+  readonly against: string | undefined;
+}
+
+/** Returns those of the chosen sides that can run the load. */
+function findSides(load: Load, names: readonly string[] | undefined, comparison: Comparison): Map<string, Side> {
+  const { folder, peers, against } = comparison;
+  const unknown = names?.find((name) => !SIDES.includes(name));
+  if (unknown !== undefined) throw new Error(`--sides ${unknown}: the sides are ${SIDES.join(", ")}`);
+  if (names?.includes("other") === true && against === undefined)
+    throw new Error("--sides other: name the other checkout with --against");
+  const chosen = names ?? ["Quorate", "other", ...peers];
   const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
-  const sides = new Map<string, readonly string[]>();
-  if (names.includes("Quorate")) sides.set("Quorate", [process.execPath, here("quorate-member.mjs")]);
-  if (names.includes("raft")) {
+  const command = [process.execPath, here("quorate-member.mjs")];
+  const sides = new Map<string, Side>();
+  if (chosen.includes("Quorate")) sides.set("Quorate", { command, checkout: THIS_CHECKOUT });
+  if (chosen.includes("other") && against !== undefined) sides.set("other", { command, checkout: resolve(against) });
+  if (chosen.includes("raft") && load.machine !== "records") {
     const program = join(folder, "raft-member");
     const problem = buildGo(here("raft-member"), program);
     const packages = "golang-go, golang-github-hashicorp-raft-dev and golang-github-hashicorp-raft-boltdb-dev";
-    if (problem === null) sides.set("raft", [program]);
+    if (problem === null) sides.set("raft", { command: [program], checkout: undefined });
     else
       process.stderr.write(
         `raft is left out, because it does not compile (${problem}): install Debian's ${packages}\n`,
@@ -58,31 +74,33 @@ function findSides(names: readonly string[], folder: string): Map<string, readon
 export async function compareLibraries(
   name: string,
   options: LibraryOptions,
-  { folder, rounds, peers }: { folder: string; rounds: number; peers: readonly string[] | undefined },
+  comparison: Comparison,
 ): Promise<object[]> {
   const usual = LIBRARY_CASES[name]!;
   const { entries = usual.entries, seconds = usual.seconds, profile } = options;
-  const chosen = options.sides ?? (peers?.includes("raft") === false ? ["Quorate"] : ["Quorate", "raft"]);
-  const sides = findSides(usual.machine === "records" ? chosen.filter((side) => side !== "raft") : chosen, folder);
+  const sides = findSides(usual, options.sides, comparison);
   if (profile !== undefined) mkdirSync(profile, { recursive: true });
   const runs = new Map<string, Figures[]>();
-  for (let round = 1; round <= rounds; round++) {
-    for (const [side, command] of sides) {
-      const isOwn = side === "Quorate";
-      const warmUpSeconds = options.warmUpSeconds ?? (isOwn ? usual.warmUpSeconds : RAFT_WARM_UP_SECONDS);
-      const prefix = isOwn && profile !== undefined ? resolve(profile, `${name}-round${round}`) : undefined;
-      const figures = await runLoad(command, { ...usual, entries, seconds, warmUpSeconds }, folder, prefix);
-      runs.set(side, [...(runs.get(side) ?? []), figures]);
-      process.stderr.write(`round ${round}, ${name}, ${side}: ${JSON.stringify(summarize([figures]))}\n`);
+  for (let round = 1; round <= comparison.rounds; round++) {
+    for (const [sideName, side] of sides) {
+      const warmUpSeconds = options.warmUpSeconds ?? (sideName === "raft" ? RAFT_WARM_UP_SECONDS : usual.warmUpSeconds);
+      const isProfiled = sideName === "Quorate" && profile !== undefined;
+      const prefix = isProfiled ? resolve(profile, `${name}-round${round}`) : undefined;
+      const figures = await runLoad(side, { ...usual, entries, seconds, warmUpSeconds }, comparison.folder, prefix);
+      runs.set(sideName, [...(runs.get(sideName) ?? []), figures]);
+      process.stderr.write(`round ${round}, ${name}, ${sideName}: ${JSON.stringify(summarize([figures]))}\n`);
     }
   }
   const rateOf = (side: string): number => median(runs.get(side)!.map((figures) => figures["opsPerSecond"]!));
+  const others = [...runs.keys()].filter((side) => side !== "Quorate");
+  const rateRatios = (): object =>
+    Object.fromEntries(others.map((side) => [side, rounded(rateOf("Quorate") / rateOf(side))]));
   return [...runs].map(([side, results]) => ({
     load: name,
     side,
     entries,
     ...summarize(results),
-    ...(side === "Quorate" && runs.has("raft") && { rateRatios: { raft: rounded(rateOf(side) / rateOf("raft")) } }),
+    ...(side === "Quorate" && others.length > 0 && { rateRatios: rateRatios() }),
   }));
 }
 

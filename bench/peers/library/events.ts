@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { connect } from "quorate";
-import { THIS_CHECKOUT } from "../../checkout.ts";
 import { secondsSince } from "../../seconds-since.ts";
 import { type Member, until, WAIT_MS_MAX } from "./member.ts";
 import type { Figures, Load } from "./run.ts";
@@ -46,7 +45,7 @@ export async function recoverFollowers(members: readonly Member[], load: Load): 
 
 /** Kills a member, and returns the seconds from its new start until it has caught up. */
 async function recover(member: Member, leader: Member, load: Load, { isWiped }: { isWiped: boolean }): Promise<number> {
-  const { id, data, addresses } = member.settings;
+  const { id, data, addresses, checkout } = member.settings;
   member.recordPeakMiB();
   await member.endPhase("before-kill");
   await member.kill();
@@ -58,7 +57,7 @@ async function recover(member: Member, leader: Member, load: Load, { isWiped }: 
   await member.ask("status");
   if (isWiped) {
     const args = ["member", "replace", String(id), `--endpoints=${addresses.join()}`, `--timeout=${WAIT_MS_MAX}ms`];
-    await promisify(execFile)(process.execPath, [join(THIS_CHECKOUT, "bin/quorate.js"), ...args]);
+    await promisify(execFile)(process.execPath, [join(checkout!, "bin/quorate.js"), ...args]);
   }
   let target = Infinity;
   await until(`member ${id} is at most one poll behind`, async () => {

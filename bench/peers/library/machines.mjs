@@ -1,7 +1,7 @@
 // Each machine comes with two kinds of command: `fill` adds the entries `from` to `to`, and `change` changes one entry.
 // A query returns the number of entries.
 import { randomUUID } from "node:crypto";
-import { fromReducer, PersistentMap } from "quorate";
+import { fromReducer, PersistentMap } from "./quorate.mjs";
 
 const DAY_MS = 86_400_000;
 
@@ -29,7 +29,7 @@ function openAccounts(state, [from, to]) {
   return { ...state, balances };
 }
 
-/** The bank of docs/guide/large-states.md, with another query and a command that opens accounts. */
+/** A bank that remembers the ids of requests itself, for a day. */
 const bank = fromReducer({
   name: "bank",
   version: 1,

@@ -14,6 +14,8 @@ export interface MemberSettings {
   readonly data: string;
   readonly addresses: readonly string[];
   readonly machine: "counts" | "records" | "bank";
+  /** The built checkout whose package it runs, if it is a member of Quorate. */
+  readonly checkout: string | undefined;
   /** The prefix of the paths of its CPU profiles. */
   readonly profile: string | undefined;
 }

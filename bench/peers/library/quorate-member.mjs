@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { Session } from "node:inspector/promises";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { createNode, QuorateError } from "quorate";
 import { MACHINES } from "./machines.mjs";
+import { createNode, QuorateError } from "./quorate.mjs";
 
 const READS_PER_BARRIER = 1_000;
 

@@ -10,6 +10,11 @@ const ENTRIES_PER_FILL = 1_000;
 
 export type Figures = Readonly<Record<string, number>>;
 
+export interface Side extends Pick<MemberSettings, "checkout"> {
+  /** The program of a member, and its first arguments. */
+  readonly command: readonly string[];
+}
+
 export interface Load {
   readonly machine: MemberSettings["machine"];
   readonly entries: number;
@@ -21,7 +26,7 @@ export interface Load {
 }
 
 export async function runLoad(
-  command: readonly string[],
+  { command, checkout }: Side,
   load: Load,
   parent: string,
   profile: string | undefined,
@@ -30,7 +35,7 @@ export async function runLoad(
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const members = [1, 2, 3].map((id) => {
     const paths = { data: join(folder, String(id)), profile: profile && `${profile}-node${id}` };
-    return new Member(command, { id, addresses, machine: load.machine, ...paths });
+    return new Member(command, { id, addresses, machine: load.machine, checkout, ...paths });
   });
   try {
     const [leader] = await putLeaderFirst(members);

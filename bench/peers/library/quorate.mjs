@@ -1,0 +1,8 @@
+// The package that a member runs: that of the checkout in its settings, which may be of another release.
+import { pathToFileURL } from "node:url";
+
+const { checkout } = JSON.parse(process.argv[2]);
+
+export const { createNode, fromReducer, PersistentMap, QuorateError } = await import(
+  pathToFileURL(`${checkout}/dist/index.js`)
+);
