@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { CallFrame, ClientFrame, ServerFrame, WatchFrame } from "@quorate/client";
 import { type ClientPort, createClientPort } from "@quorate/net";
 import { decodeServerFrames, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
+import { NODE_FEATURES } from "../../../packages/net/src/codec/tags.ts";
 import { TestClock } from "../../test-clock.ts";
 import { FakeReplica, type QuorateError } from "../sockets.ts";
 
@@ -180,9 +181,10 @@ test("clients get the leaders of all groups, and again within a second when one 
   ports.leaders.set(5, 3);
   await ports.clock.pass(3000);
   assert.deepEqual(ports.received, [
-    { kind: "leaders", leaders: [] },
+    { kind: "leaders", features: NODE_FEATURES, leaders: [] },
     {
       kind: "leaders",
+      features: NODE_FEATURES,
       leaders: [
         { group: 1, node: 1 },
         { group: 5, node: 2 },
@@ -190,6 +192,7 @@ test("clients get the leaders of all groups, and again within a second when one 
     },
     {
       kind: "leaders",
+      features: NODE_FEATURES,
       leaders: [
         { group: 1, node: 1 },
         { group: 5, node: 3 },

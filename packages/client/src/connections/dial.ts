@@ -285,7 +285,13 @@ export type ServerFrame =
    * The leaders that the node knows, sent without a request after `ServerHello` and whenever they
    * have changed. A node that does not send this frame does not support the `Route` of requests.
    */
-  | { readonly kind: "leaders"; readonly leaders: readonly GroupLeader[]; readonly sites?: SitesReport }
+  | {
+      readonly kind: "leaders";
+      readonly leaders: readonly GroupLeader[];
+      readonly sites?: SitesReport;
+      /** The optional parts of the wire protocol that the node understands. Nodes of 0.8.0 name none. */
+      readonly features?: readonly string[];
+    }
   /**
    * Precedes each `leaders` frame, once the node has a cluster. The id differs from that of an earlier
    * cluster with the same name and addresses. It is 0 while the node belongs to no cluster.

@@ -139,6 +139,8 @@ export class Link {
   /** What has come with `leaders`, and when. Null in a cluster of one site. */
   sites: SitesReport | null = null;
   reportedMs = 0;
+  /** The optional parts of the wire protocol that the node has announced on the present connection. */
+  features: readonly string[] = [];
   readonly #options: LinkOptions;
   /** The open requests and watches on the connection, by frame id. */
   readonly #handlers = new IdMap<ResponseHandler>();
@@ -354,6 +356,7 @@ export class Link {
         return this.#handleTimeline(frame);
       case "leaders":
         this.sites = frame.sites ?? null;
+        this.features = frame.features ?? [];
         return this.#handleLeaders(frame.leaders);
       case "pong":
         this.#introduction = "received";
@@ -550,6 +553,7 @@ export class Link {
     this.#uploadId = 0;
     this.leaders = null;
     this.sites = null;
+    this.features = [];
     this.state = "idle";
     this.isLeft = false;
     this.isHeld = false;

@@ -50,6 +50,7 @@ export interface ClientHello {
 }
 
 const WINDOW_BYTES_MAX = 2 ** 32 - 1;
+const FEATURES_MAX = 256;
 
 /**
  * Used as the request id in `leaders` items, which answer no request. Real request ids start at 1.
@@ -349,6 +350,8 @@ export function encodeServerFrames(frames: readonly ServerFrame[]): Uint8Array {
   for (const frame of frames) {
     // A tag never changes its fields, so these are items of their own. A client skips those that it does not know.
     if (frame.kind === "error") items.push([ServerTag.reason, NO_REQUEST_ID, frame.reason ?? ""]);
+    if (frame.kind === "leaders" && frame.features !== undefined)
+      items.push([ServerTag.features, NO_REQUEST_ID, frame.features]);
     if (frame.kind === "leaders" && frame.sites !== undefined)
       items.push([ServerTag.sites, NO_REQUEST_ID, frame.sites.nodes, frame.sites.upToDate]);
     items.push(encodeServerItem(frame));
@@ -374,8 +377,14 @@ export function decodeFramesWithoutStatus(message: Uint8Array): readonly ServerF
 function decodeServerItems(items: readonly Item[], decode: (item: Item) => ServerFrame | null): ServerFrame[] {
   const frames: ServerFrame[] = [];
   let previous: Item | undefined;
+  let features: readonly string[] | undefined;
   for (const item of items) {
-    const frame = decode(item);
+    if (item[0] === ServerTag.features) features = decodeFeatures(item);
+    let frame = decode(item);
+    if (frame?.kind === "leaders" && features !== undefined) {
+      frame = { ...frame, features };
+      features = undefined;
+    }
     if (frame?.kind === "leaders" && previous?.[0] === ServerTag.sites)
       frames.push({ ...frame, sites: decodeSites(previous) });
     else if (frame?.kind === "error")
@@ -396,6 +405,12 @@ function decodeReason(item: Item): Reason | null {
   expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
   const reason = readText(item[2], 64);
   return Object.hasOwn(REASONS, reason) ? (reason as Reason) : null;
+}
+
+function decodeFeatures(item: Item): readonly string[] {
+  checkItemSize(item, 3);
+  expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
+  return expectList(item[2], FEATURES_MAX).map((name) => readText(name, 64));
 }
 
 function decodeSites(item: Item): SitesReport {

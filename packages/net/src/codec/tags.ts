@@ -80,7 +80,12 @@ export const ServerTag = {
   sites: 12,
   /** Precedes each error. */
   reason: 13,
+  /** Precedes each `leaders` item. */
+  features: 14,
 } as const;
+
+/** What this node announces to clients. A node closes the connection at a tag that it does not know. */
+export const NODE_FEATURES: readonly string[] = [];
 
 /**
  * Kinds of log entries. Frames do not contain these words, but their indexes in this list. The same

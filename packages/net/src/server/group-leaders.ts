@@ -1,6 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { ServedTimeline, SitesReport } from "@quorate/client";
 import { encodeServerFrames } from "../codec/index.ts";
+import { NODE_FEATURES } from "../codec/tags.ts";
 
 /** `refreshIfOld` reads the leaders again if they were read at least this many milliseconds ago. */
 const AGE_MS_MAX = 50;
@@ -122,6 +123,7 @@ function encodeLeaders(
     {
       kind: "leaders",
       leaders: [...leaders].map(([group, node]) => ({ group, node })),
+      features: NODE_FEATURES,
       ...(sites === null ? {} : { sites }),
     },
   ]);
