@@ -1,4 +1,5 @@
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import type { Member, Members } from "@quorate/paxos";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { type ClusterOptions, VirtualCluster } from "../../sim/src/world/virtual-cluster.ts";

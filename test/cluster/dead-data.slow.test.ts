@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, test, type TestContext } from "node:test";
 import { lowerKnobs } from "@quorate/base";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { hostLimitsOf } from "../../sim/src/world/node-options.ts";
 import { startCluster } from "./virtual-cluster.ts";
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { table, typed } from "@quorate/app";
 import { REASONS } from "@quorate/base";
-import { fromReducer, keyed, refuse } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer, refuse } from "@quorate/machine";
 import { startCluster } from "./virtual-cluster.ts";
 
 const PHRASES = Object.values(REASONS).map(({ words }) => `they say: ${words}`);

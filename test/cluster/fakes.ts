@@ -3,26 +3,24 @@ import { type Code, QuorateError } from "@quorate/base";
 import { catalogMachine, rangesOf } from "@quorate/catalog";
 import { kvMachine } from "@quorate/kv";
 import {
-  DATE_MACHINE,
-  dateMachine,
   EFFECTS_MACHINE,
   effectsAnswers,
   effectsCommands,
   effectsQueries,
   effectsResults,
-  machineNameOf,
   RANGES_MACHINE,
   rangesCommands,
   rangesQueries,
   rangesResults,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { DATE_MACHINE, dateMachine, machineNameOf } from "@quorate/machine";
 import { MAJORITY } from "@quorate/paxos";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
 import { healthReportCodec, NO_MEMBERSHIP, TOPICS } from "@quorate/placement";
 import { DISK_TOPIC, diskCodecs, type DiskReport } from "../../packages/cluster/src/groups/disk-survey.ts";
 import { Bugs } from "../../packages/cluster/src/runtime/bugs.ts";
 import { createNodeContext } from "../../packages/cluster/src/runtime/node-context.ts";
-import { rangesAnswers } from "../../packages/machine/src/system/transactions/queries.ts";
+import { rangesAnswers } from "../../packages/keyed/src/transactions/queries.ts";
 import { HEALTHY } from "../placement/healthy.ts";
 
 export const NO_BYTES = new Uint8Array(0);

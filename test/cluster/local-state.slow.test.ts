@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { PersistentMap, type QuorateError } from "@quorate/base";
 import { type LocalState, openLocalState } from "@quorate/cluster";
-import { type CallOptions, failReplica, fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { type CallOptions, failReplica, fromReducer } from "@quorate/machine";
 import { type ClusterOptions, startCluster, type VirtualNode } from "./virtual-cluster.ts";
 
 interface State {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { election } from "@quorate/lock";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { watchQuery } from "../../packages/sdk/src/watch-query.ts";
 import { accounts, startBank, stepOf } from "./transactions/accounts.ts";
 import { startCluster, type VirtualClient } from "./virtual-cluster.ts";

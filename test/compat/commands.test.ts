@@ -8,10 +8,10 @@ import { etcdCommands } from "../../packages/kv/src/etcd/codecs.ts";
 import { keyspaceCommands } from "../../packages/kv/src/keyspace/machine/messages.ts";
 import { kvCommands } from "../../packages/kv/src/machine/codecs.ts";
 import { lockCommandVersions } from "../../packages/lock/src/machine/command.ts";
-import { machineCommandVersions } from "../../packages/machine/src/rooms/keyed/machine-commands.ts";
+import { machineCommandVersions } from "../../packages/keyed/src/rooms/machine-commands.ts";
 import { SESSION_SUPPORT } from "../../packages/machine/src/session/command.ts";
-import { effectsCommandKinds } from "../../packages/machine/src/system/effects/messages.ts";
-import { rangesCommandKinds } from "../../packages/machine/src/system/transactions/commands.ts";
+import { effectsCommandKinds } from "../../packages/keyed/src/effects/messages.ts";
+import { rangesCommandKinds } from "../../packages/keyed/src/transactions/commands.ts";
 import { lineOf, MACHINES, PINNED, SAMPLES, tryDecode } from "./commands.ts";
 import { LAST_RELEASE } from "./releases.ts";
 

@@ -125,7 +125,7 @@ test("no other file searches a message, unless it comes from another program", (
     "base/src/resource-failure.ts", // V8
     "base/src/text/hide-credentials.ts", // URLs that any program may have quoted
     "cli/src/shared/load-machines.ts", // Node.js
-    "machine/src/suite/subject.ts", // V8
+    "quorate/src/machine-suite/subject.ts", // V8
     "sdk/src/app/room-errors.ts", // the user's own refusal
     "sdk/src/stores/shared/halts.ts", // database drivers
     "sqlite/src/versions/verifier.ts", // SQLite

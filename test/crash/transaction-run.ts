@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { checkListAppend } from "@quorate/check";
 import { routerOf } from "@quorate/client";
-import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/machine";
+import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/keyed";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { connect, type Quorate, startTestCluster, type TestCluster } from "quorate";
 

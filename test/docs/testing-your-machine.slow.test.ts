@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fromReducer, type MachineDefinition, type ReducerShape } from "@quorate/machine";
-import { machineSuite } from "@quorate/machine/suite";
+import { machineSuite } from "../../packages/quorate/src/machine-suite/index.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 const page = readFileSync(new URL("../../docs/guide/testing-your-machine.md", import.meta.url), "utf8");

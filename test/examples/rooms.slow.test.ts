@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type At, connect, type KeyedClient, type KeyedMachineDefinition, type Quorate } from "quorate";
-import { keysQuery } from "../machine/rooms/keyed/keys-query.ts";
+import { keysQuery } from "../keyed/rooms/keys-query.ts";
 import { releaseTest } from "../abridged.ts";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { type ChatServers, startChatServers } from "./chat-servers.ts";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compose, fromReducer, keyed } from "@quorate/machine";
-import { machineSuite } from "@quorate/machine/suite";
-import { CallRoom } from "../../packages/machine/src/rooms/reducer/room.ts";
+import { keyed } from "@quorate/keyed";
+import { compose, fromReducer } from "@quorate/machine";
+import { machineSuite } from "../../packages/quorate/src/machine-suite/index.ts";
+import { CallRoom } from "../../packages/machine/src/reducer/room.ts";
 
 const base = { name: "sum", version: 1, initial: 0, apply: (sum, add) => [sum + add, null] };
 const sum = fromReducer(base);

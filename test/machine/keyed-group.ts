@@ -1,15 +1,8 @@
 /** The log of one keyed group, with rooms that record what happens to them, and the commands of attempts. */
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import {
-  type Activation,
-  compose,
-  type ComposeOptions,
   decodeReport,
-  encodeBatch,
-  encodeTimelineBatch,
-  fromReducer,
   keyed,
-  type MachineFault,
   RANGES_ADDRESS,
   RANGES_MACHINE,
   rangesCommands,
@@ -17,6 +10,15 @@ import {
   rangesQueries,
   rangesResults,
   readAbort,
+} from "@quorate/keyed";
+import {
+  type Activation,
+  compose,
+  type ComposeOptions,
+  encodeBatch,
+  encodeTimelineBatch,
+  fromReducer,
+  type MachineFault,
   refuse,
   type Settlement,
   settlementError,

@@ -1,5 +1,6 @@
 import { decodeWithMaps, encodeWithMaps } from "@quorate/base";
-import { compose, encodeBatch, keyed, type MachineFault } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { compose, encodeBatch, type MachineFault } from "@quorate/machine";
 import type { MachineDefinition, ReducerMachineDefinition, Shape } from "@quorate/machine";
 import { imageBytes, LogOfMachines, restored } from "./log-of-machines.ts";
 

@@ -9,7 +9,7 @@ import { build } from "esbuild";
 import { ROOT } from "../runner/find.ts";
 import { instrument, type SourceFunction } from "./instrument.ts";
 
-const PACKAGES = ["paxos", "log", "client", "net", "base", "machine", "lock", "kv", "cluster"];
+const PACKAGES = ["paxos", "log", "client", "net", "base", "machine", "keyed", "lock", "kv", "cluster"];
 /** Code for real disks and sockets, and what no node or client runs: test suites, the synod and a planted bug. */
 const OUTSIDE_SIMULATOR = /^(?:(?:node|suite|synod)[/\\]|browser-socket\.ts$|disk[/\\]lying-disk\.ts$)/u;
 

@@ -51,6 +51,7 @@ const UNIT_FOLDERS = [
   "kv",
   "lock",
   "log",
+  "keyed",
   "machine",
   "model",
   "net",

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 
 test("an idempotencyKey gets advice that the machine can follow", async (t) => {

@@ -1,7 +1,8 @@
 /** With manual upgrades, nodes of this release run an old version of the log until an operator activates the new one. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { UntypedRooms } from "../../packages/sdk/src/untyped-rooms.ts";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 

@@ -3,7 +3,8 @@ import { test, type TestContext } from "node:test";
 import { actor } from "@quorate/actor";
 import { operation } from "@quorate/kv";
 import { election, Fence } from "@quorate/lock";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { jobQueue, oncePer, rateLimiter, whileLeader } from "@quorate/sdk/client-exports";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 

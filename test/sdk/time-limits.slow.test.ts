@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { queue, room, table, typed } from "@quorate/app";
 import { operation } from "@quorate/kv";
 import { election } from "@quorate/lock";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { actor, actorsMachine, jobQueue, registers, serveActors } from "@quorate/sdk";
 import { sampleRows } from "../abridged.ts";
 import {

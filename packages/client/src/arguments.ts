@@ -1,5 +1,6 @@
 import { argument, asWrite, type Signature } from "@quorate/base";
-import { CALL_OPTIONS, KEY_LENGTH_MAX } from "@quorate/machine";
+import { KEY_LENGTH_MAX } from "@quorate/keyed";
+import { CALL_OPTIONS } from "@quorate/machine";
 import { bytes, CALLER_ARGUMENTS, machine } from "./caller-arguments.ts";
 import type { Client } from "./client-interface.ts";
 import type { GroupCallers } from "./groups/group-callers.ts";

@@ -55,8 +55,8 @@ export type {
   RoomJobOptions,
   RoomTarget,
   RoomView,
-} from "./rooms/reducer/definition.ts";
-export { fromReducer } from "./rooms/reducer/from-reducer.ts";
+} from "./reducer/definition.ts";
+export { fromReducer } from "./reducer/from-reducer.ts";
 export {
   type OpenResult,
   type RenewResult,
@@ -76,15 +76,23 @@ export type {
   PositionOwner,
   Restore,
   Shape,
-  StateHistory,
   StateMachine,
   Watcher,
-  EnterKey,
-  PostponeFailure,
   Sharding,
 } from "./contract/state-machine.ts";
+export type {
+  AuditCapability,
+  EnterKey,
+  PostponeFailure,
+  SessionCapability,
+  ShortageCapability,
+  StateHistory,
+  TimerCapability,
+  UndoCapability,
+  UpgradeCapability,
+} from "./contract/capabilities.ts";
 export type { WatchCallOptions } from "./contract/caller.ts";
-export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
+export type { KeyMemory } from "./contract/key-memory.ts";
 export type { BatchPlace, CallTracer, MachineCall, MachineWork } from "./contract/machine-calls.ts";
 export type { Span } from "@quorate/ranges";
 export type { Access, Draft, Forward, Measured, OwnedRanges, Shardable } from "./contract/shardable.ts";

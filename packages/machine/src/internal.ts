@@ -5,8 +5,9 @@
  * - `contract/`: what a machine must do, and the rules of each log version.
  * - `session/`: sessions, by which each request is applied once.
  * - `step/`: applies a batch. It knows no machine by name.
- * - `system/`: the machines of dates, effects and transactions.
- * - `rooms/`: reducers, and one state for each key.
+ * - `date/`: the machine that gives a log its date.
+ * - `state/`: immutable states, and their encoding.
+ * - `reducer/`: `fromReducer`.
  * - `compose/`: the whole state of a log, its upgrades and its image.
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
@@ -40,9 +41,7 @@ export {
   type LeaseTime,
   type DueKey,
 } from "@quorate/base";
-export type { KeyedAskQuery, KeyedMachineDefinition, KeyedShape, KeyedOptions } from "./rooms/keyed/definition.ts";
-export { keyed } from "./rooms/keyed/keyed.ts";
-export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./rooms/reducer/replies.ts";
+export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
 export { SESSION_LIMITS } from "./session/limits.ts";
 export { machineAddress } from "./contract/versions.ts";
 export { PARTICIPANT } from "./contract/participant.ts";
@@ -56,15 +55,8 @@ export {
   MACHINE_ADDRESS_LENGTH_MAX,
   peekBatchLogTimeMs,
 } from "./contract/batch.ts";
-export { KEY_LENGTH_MAX, KEY_LIST_MAX, TIMER_DUE } from "./rooms/keyed/definition.ts";
 export { defaultTimeoutOf, setDefaultTimeout } from "./contract/default-timeout.ts";
 export { LogTimeStamper, nextLogTimeMs } from "./contract/log-time.ts";
-export {
-  type OwnedPositions,
-  RANGES_MACHINE,
-  rangesMachine,
-  type RangesShape,
-} from "./system/transactions/ranges-machine.ts";
 export { changeReducerState } from "./compose/change-state.ts";
 export { lostImage, machinesInImage, raiseRevision } from "./compose/raise-revision.ts";
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
@@ -82,15 +74,7 @@ export {
   type MachineCall,
   nameStep,
 } from "./contract/machine-calls.ts";
-export {
-  type FullKeyedShape,
-  type KeyedConvertCommand,
-  type KeyedOutdatedAnswer,
-  type KeyedOutdatedQuery,
-  type KeyedPageQuery,
-  withAllQueries,
-} from "./rooms/keyed/definition.ts";
-export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
+export type { KeyMemory } from "./contract/key-memory.ts";
 export {
   CALL_OPTIONS,
   callOptionsOf,
@@ -102,53 +86,6 @@ export {
 export type { WatchCallOptions } from "./contract/caller.ts";
 export { corruptImage, readWholeImage } from "./contract/record-image.ts";
 export {
-  type Abort,
-  type AbortCause,
-  type Attempt,
-  ATTEMPTS_SINCE,
-  type Claimant,
-  COMMIT_ADDRESS,
-  type CommitRequest,
-  commitRequests,
-  type GroupParts,
-  type GroupWrites,
-  type HalfTransaction,
-  type MachineSpan,
-  type Part,
-  type PartResult,
-  PARTS_MAX,
-  PATIENCE_MS_MAX,
-  PATIENCE_MS_MIN,
-  RANGES_ADDRESS,
-  type RangesCommand,
-  rangesCommands,
-  type RangesResult,
-  rangesResults,
-  hasParts,
-  innerOfTransaction,
-  mayHaveParts,
-  peekParticipantStep,
-  READ_KEYS_MAX,
-  TRANSACTION_BYTES_MAX,
-  type Verdict,
-  type Vote,
-} from "./system/transactions/commands.ts";
-export { boundField, nullableField, spanField } from "./system/transactions/fields.ts";
-export {
-  decodeReport,
-  type KeptOutcome,
-  type KeptSlice,
-  type OpenIntent,
-  type Place,
-  rangesQueries,
-  type RangesQuery,
-  type RangesReport,
-  type Receipt,
-  type ReceiptMark,
-  type Releasable,
-} from "./system/transactions/queries.ts";
-export { fitWrites, pageOfHalves } from "./system/transactions/receipts.ts";
-export {
   clipReason,
   findRefusal,
   findUnreadiness,
@@ -157,71 +94,20 @@ export {
   refusedError,
   STALE,
 } from "./contract/refuse.ts";
-export type { LocalReducer } from "./rooms/reducer/local-reducer.ts";
+export type { LocalReducer } from "./reducer/local-reducer.ts";
 export { machinesOf } from "./compose/compose.ts";
 export type { ActiveMachines } from "./step/active-machines.ts";
-export { decodeKeyHead, type KeyHead } from "./rooms/keyed/key-head.ts";
 export { encodeTimelineBatch, readTimelineStart, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";
-export { earlierAbort, mayPass, readAbort } from "./system/transactions/aborts.ts";
-export { CALL_MARK, isOlder } from "./system/transactions/claims.ts";
-export { type MachineAccess, SpanIndex } from "./system/transactions/span-index.ts";
-export { HOLD_MS_MAX, isWeak, type TurnRequest, turnRequests, WEAK_MARK } from "./system/transactions/turn-requests.ts";
-export { closeOffline } from "./system/transactions/close-offline.ts";
-export type { FeedEvent, FeedRequest } from "./rooms/keyed/room-feed.ts";
-export {
-  checkRoomEdit,
-  isRoomEdit,
-  mayHaveEmptyKey,
-  type RoomEdit,
-  type RoomEditResult,
-  type RoomRecord,
-} from "./rooms/keyed/room-edits.ts";
-export { highest, type Ranking, type RankingQuery } from "./rooms/keyed/room-ranking.ts";
-export { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./system/date/date-machine.ts";
-export { type ApplyCommand, effectsMachine } from "./system/effects/effects-machine.ts";
-export {
-  type Backlog,
-  BACKLOG_FULL,
-  effectsAddress,
-  matchesRoute,
-  type NextQuery,
-  type RoutePattern,
-  type TargetSpan,
-  type Delivery,
-  type EffectId,
-  EFFECTS_MACHINE,
-  type EffectsAnswer,
-  effectsAnswers,
-  type EffectsCommand,
-  effectsCommands,
-  effectsQueries,
-  type EffectsQuery,
-  type EffectsResult,
-  effectsResults,
-  type Failure,
-  type PendingEffect,
-  QUEUE,
-  innerOfEffect,
-  routeOf,
-} from "./system/effects/messages.ts";
-export { isInLongExchange, waitingLaneOf } from "./system/effects/next-effects.ts";
-export { CALL_EFFECTS_MAX, CallRoom, EFFECT_BYTES_MAX, jobCodec, needsOf } from "./rooms/reducer/room.ts";
-export { decodeSealed, decodeSealedItems, encodeSealed } from "./rooms/state/state-codec.ts";
-export { Chunked, ContainerBuilder, containerKindOf, expand, trimSharedChunks } from "./rooms/state/chunked.ts";
-export { decodeChunked, encodeChunked } from "./rooms/state/chunked-codec.ts";
-export { ChunkedEdit } from "./rooms/state/chunked-edit.ts";
-export type { AnswerPiece } from "./rooms/keyed/answer-pieces.ts";
-export {
-  isOutcomePiece,
-  isRoomUpload,
-  type OutcomePiece,
-  type RoomUpload,
-  type RoomUploadResult,
-} from "./rooms/keyed/room-uploads.ts";
-export type { RestartTimers, StoppedTimersAnswer } from "./rooms/keyed/definition.ts";
+export { mayHaveEmptyKey } from "./contract/import-target.ts";
+export { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./date/date-machine.ts";
+export { BACKLOG_FULL, QUEUE, routeOf } from "./contract/routes.ts";
+export { CALL_EFFECTS_MAX, CallRoom, EFFECT_BYTES_MAX, jobCodec, needsOf } from "./reducer/room.ts";
+export { decodeSealed, decodeSealedItems, encodeSealed } from "./state/state-codec.ts";
+export { Chunked, ContainerBuilder, containerKindOf, expand, trimSharedChunks } from "./state/chunked.ts";
+export { decodeChunked, encodeChunked } from "./state/chunked-codec.ts";
+export { ChunkedEdit } from "./state/chunked-edit.ts";
 export { addressOf } from "./contract/versions.ts";
-export { decodeReducerImage } from "./rooms/reducer/reducer-image.ts";
-export { keyedBy, keyedCodecs } from "./rooms/keyed/keyed.ts";
+export { decodeReducerImage } from "./reducer/reducer-image.ts";
 export { DueTable } from "./rows/due-table.ts";
 export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./rows/row-bytes.ts";
 export { type LogRows, type RowCapture, type RowMachine } from "./rows/row-machine.ts";
@@ -232,8 +118,7 @@ export type { RowRefill } from "./rows/row-machine.ts";
 export { splitImage } from "./compose/split-image.ts";
 export { Later, type Soon, type Take } from "./contract/later.ts";
 export { Reader } from "./contract/reader.ts";
-export { SEALED_STATES } from "./rooms/state/state-rules.ts";
-export type { AppliedRoom, LeaderView } from "./rooms/keyed/leader-view.ts";
+export { SEALED_STATES } from "./state/state-rules.ts";
 export type { Preparing } from "./contract/shardable.ts";
 export type { Wake } from "./contract/wake.ts";
 export { findSettledNumber } from "./session/command.ts";
@@ -241,15 +126,9 @@ export { findWorkPhase, isUrgent } from "./compose/urgent.ts";
 export { rulesOf } from "./contract/log-rules.ts";
 export { KEY_RESERVED, notReadyError, RESERVED_WORDS } from "./contract/refuse.ts";
 export { type ExtendedDefinition, hasImmutableStates, type LogServices } from "./contract/extensions.ts";
-export type { RangesState } from "./system/transactions/ranges-state.ts";
-export type { EffectsMachine } from "./system/effects/effects-machine.ts";
-export type { RoomMessages, RoomsDefinition } from "./rooms/keyed/definition.ts";
-export { KeyedMachine } from "./rooms/keyed/keyed-machine.ts";
-export type { DeployedCode, RoomLogic } from "./rooms/logic/room-logic.ts";
-export { keyBeside, POSTPONED_MS, type SideRow, type TimedState, TimedStates } from "./rooms/logic/timed-states.ts";
-export { ReducerLogic } from "./rooms/reducer/reducer-logic.ts";
-export { dueMsOfDate } from "./system/date/due-dates.ts";
-export type { AnyReducerDefinition } from "./rooms/reducer/definition.ts";
+export { keyBeside, POSTPONED_MS, type SideRow, type TimedState, TimedStates } from "./reducer/timed-states.ts";
+export { dueMsOfDate } from "./date/due-dates.ts";
+export type { AnyReducerDefinition } from "./reducer/definition.ts";
 export {
   type ClusterIdentity,
   clusterOf,
@@ -263,3 +142,26 @@ export {
   lineageOf,
 } from "./contract/lineage.ts";
 export { decodeQueryWatch, type QueryWatchRequest } from "./contract/query-watch.ts";
+export type { Effect, EffectOutbox, LogDate, LogRanges } from "./contract/extensions.ts";
+export { allKnown, whenKnown } from "./contract/later.ts";
+export { skippedCall } from "./contract/machine-calls.ts";
+export { recordViewRestore } from "./contract/record-image.ts";
+export { notUnderstood, refusedRequest, wrongGroup } from "./contract/refusals.ts";
+export { isReplicaFailure } from "./contract/replica-failure.ts";
+export { machineVersionOf } from "./contract/versions.ts";
+export { DATE_BASE_MS, inLogTime, isDate } from "./date/due-dates.ts";
+export { type CommandCodec, createCommandCodec } from "./reducer/command-codec.ts";
+export { createCommandCheck, createQueryCheck } from "./reducer/message-checks.ts";
+export { checkRoomParameters } from "./reducer/old-logs/room-passing.ts";
+export { StateWatches } from "./reducer/state-watches.ts";
+export { TimedReducer } from "./reducer/timed-reducer.ts";
+export { decodeDueMs, encodeDueMs } from "./reducer/timed-states.ts";
+export type { RowMemory } from "./rows/row-table.ts";
+export { countSealedValues } from "./state/state-codec.ts";
+export type { ActiveMachine } from "./step/active-machines.ts";
+export { applyCommand, refuseVersion } from "./step/apply-command.ts";
+export { type Verdict, beginCommand, callMachine, judgePart } from "./step/call.ts";
+export { advanceFor } from "./step/clock-step.ts";
+export { decodeCommand } from "./step/command-decoding.ts";
+export { rowsOf } from "./step/prefetch.ts";
+export type { InnerCommand, Step, SystemMachine } from "./step/step.ts";

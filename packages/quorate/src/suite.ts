@@ -20,5 +20,5 @@ export {
   machineSuite,
   type MachineSuiteOptions,
   type RoomSuiteOptions,
-} from "@quorate/machine/suite";
+} from "./machine-suite/index.ts";
 export { type StoreCheck, storeSuite, type StoreSuiteOptions } from "./store-suite/index.ts";

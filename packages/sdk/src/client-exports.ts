@@ -76,6 +76,13 @@ export {
   type RequiresEncodable,
 } from "@quorate/base";
 export {
+  keyed,
+  type KeyedAskQuery,
+  type KeyedMachineDefinition,
+  type KeyedOptions,
+  type KeyedShape,
+} from "@quorate/keyed";
+export {
   type At,
   type Caller,
   type CallOptions,
@@ -84,11 +91,6 @@ export {
   fromReducer,
   type IfReplying,
   type Image,
-  keyed,
-  type KeyedAskQuery,
-  type KeyedMachineDefinition,
-  type KeyedOptions,
-  type KeyedShape,
   refuse,
   type LockKeeper,
   type MachineDefinition,

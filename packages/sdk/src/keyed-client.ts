@@ -1,14 +1,18 @@
 import { argument } from "@quorate/base";
 import { type Client, type KeyLocation, type RangeRouter, routerOf } from "@quorate/client";
 import {
+  type FullKeyedShape,
+  KEY_LENGTH_MAX,
+  type KeyedMachineDefinition,
+  type RoomsDefinition,
+  withAllQueries,
+} from "@quorate/keyed";
+import {
   CALL_OPTIONS,
   type Caller,
   type CallOptions,
   type DeclaredReplies,
-  type FullKeyedShape,
   type IfReplying,
-  KEY_LENGTH_MAX,
-  type KeyedMachineDefinition,
   machineAddress,
   PARTICIPANT,
   type PlannedCommand,
@@ -18,11 +22,9 @@ import {
   readOptionsOf,
   type Replying,
   type ReplyTo,
-  type RoomsDefinition,
   type Span,
   type Transactional,
   type TransactionScope,
-  withAllQueries,
 } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { withLargeAnswers } from "./large-rooms.ts";

@@ -1,16 +1,8 @@
 /** Reads and imports rooms that are larger than one message. */
 import { crc32c, decodeWithMaps, encodeWithMaps, QuorateError } from "@quorate/base";
 import type { RangeRouter } from "@quorate/client";
-import type {
-  AnswerPiece,
-  Caller,
-  ReadOptions,
-  Reply,
-  RoomEdit,
-  RoomEditResult,
-  RoomUpload,
-  RoomUploadResult,
-} from "@quorate/machine";
+import type { AnswerPiece, RoomEdit, RoomEditResult, RoomUpload, RoomUploadResult } from "@quorate/keyed";
+import type { Caller, ReadOptions, Reply } from "@quorate/machine";
 
 /** Pieces are smaller if the nodes limit commands. */
 const PIECE_BYTES_MAX = 1 << 20;

@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import type { RangeRouter } from "@quorate/client";
-import { KEY_LIST_MAX, type KeyedPageQuery, type FullKeyedShape, type ReadOptions } from "@quorate/machine";
+import { KEY_LIST_MAX, type KeyedPageQuery, type FullKeyedShape } from "@quorate/keyed";
+import type { ReadOptions } from "@quorate/machine";
 import { positionsOfSpan, type RangeHint, type Span, intersect } from "@quorate/ranges";
 
 /** About this many rooms are in memory. With more groups, the pages are smaller, down to `PAGE_MIN`. */

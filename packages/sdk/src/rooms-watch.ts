@@ -1,15 +1,8 @@
 import { decodeCbor, decodeWithMaps, encodeCbor, QuorateError } from "@quorate/base";
 import type { RangeRouter } from "@quorate/client";
 import { type GroupStream, GroupStreams } from "@quorate/kv";
-import {
-  type CallOptions,
-  endingWithCluster,
-  type FeedEvent,
-  type FeedRequest,
-  isClusterReplaced,
-  type Lineage,
-  lineageOf,
-} from "@quorate/machine";
+import type { FeedEvent, FeedRequest } from "@quorate/keyed";
+import { type CallOptions, endingWithCluster, isClusterReplaced, type Lineage, lineageOf } from "@quorate/machine";
 import {
   ALL_KEYS,
   hasKey,

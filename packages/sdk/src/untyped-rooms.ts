@@ -1,9 +1,6 @@
 import { decodeCbor, decodeWithMaps, encodeCbor, QuorateError } from "@quorate/base";
 import { type Client, routerOf } from "@quorate/client";
 import {
-  type Caller,
-  type CallOptions,
-  fromReducer,
   keyed,
   type FullKeyedShape,
   type Ranking,
@@ -12,7 +9,8 @@ import {
   type RoomEditResult,
   type RoomRecord,
   type RoomUploadResult,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { type Caller, type CallOptions, fromReducer } from "@quorate/machine";
 import { ALL_KEYS, positionOf } from "@quorate/ranges";
 import { type KeyedClient, keyedClient } from "./keyed-client.ts";
 import { sendEdit, withLargeAnswers } from "./large-rooms.ts";

@@ -1,6 +1,6 @@
 import { APP_MACHINE } from "@quorate/app";
 import { catalogMachine } from "@quorate/catalog";
-import { highest, type Ranking } from "@quorate/machine";
+import { highest, type Ranking } from "@quorate/keyed";
 import { isTransient, UntypedRooms } from "@quorate/sdk";
 import type { Quorate } from "@quorate/sdk/browser";
 import { byId, element, row, setChildren, setText } from "./dom.ts";

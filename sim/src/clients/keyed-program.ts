@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import type { Caller, FullKeyedShape, MachineDefinition } from "@quorate/machine";
+import type { FullKeyedShape } from "@quorate/keyed";
+import type { Caller, MachineDefinition } from "@quorate/machine";
 import { initialPositions, positionOf } from "@quorate/ranges";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../model/machines-under-test.ts";

@@ -1,6 +1,7 @@
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
-import { type MachineDefinition, rangesMachine, type Shape } from "@quorate/machine";
+import { rangesMachine } from "@quorate/keyed";
+import type { MachineDefinition, Shape } from "@quorate/machine";
 import { initialPositions, type PositionRange } from "@quorate/ranges";
 import type { RunConfig } from "../facts/config.ts";
 import { type LogMachines, MAIN_GROUP, OWN_MACHINES } from "../model/machines-under-test.ts";

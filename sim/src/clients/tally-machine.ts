@@ -1,4 +1,5 @@
-import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 
 /** The name of the keyed machine that the simulated clients use. */
 export const TALLY_MACHINE = "tally";

@@ -1,15 +1,8 @@
 /** The steps of the protocols, at which faults aim, and their rare branches. A long campaign must reach each. */
 import { CODE_MACHINE, codeCodecs } from "@quorate/app";
 import { LOCK_MACHINE } from "@quorate/lock";
-import {
-  EFFECTS_MACHINE,
-  effectsCommands,
-  machineNameOf,
-  RANGES_MACHINE,
-  rangesCommands,
-  SESSION_MACHINE,
-  sessionCommands,
-} from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands, RANGES_MACHINE, rangesCommands } from "@quorate/keyed";
+import { machineNameOf, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { ACTORS_MACHINE } from "@quorate/sdk";
 
 /** By protocol. A step is a command that reaches the leader of its group, or a moment that production code names. */

@@ -1,17 +1,16 @@
 import type { RequestId } from "@quorate/base";
+import type { EffectsMachine, RangesState } from "@quorate/keyed";
 import {
   type Activation,
   type ActiveMachines,
   type BatchPlace,
   CallFailure,
   type Composite,
-  type EffectsMachine,
   type FrozenMachine,
   type Image,
   type LogRows,
   type MachineHistory,
   machinesOf,
-  type RangesState,
   type Restore,
   type RowFiles,
   type Settlement,

@@ -1,4 +1,5 @@
-import type { At, FullKeyedShape, KeyedMachineDefinition } from "@quorate/machine";
+import type { FullKeyedShape, KeyedMachineDefinition } from "@quorate/keyed";
+import type { At } from "@quorate/machine";
 
 /** The types of a keyed machine, which this file does not need to know. */
 export type AnyKeyedMachine = KeyedMachineDefinition<unknown, unknown, unknown, unknown, unknown>;

@@ -1,4 +1,5 @@
-import { type Composite, machineNameOf, machinesOf, type Part, RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
+import { type Part, RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
+import { type Composite, machineNameOf, machinesOf } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { insideOf } from "../ghost/observed-composite.ts";
 import { commandsOf } from "../ghost/value.ts";

@@ -1,6 +1,7 @@
 import { KV_NAME } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
-import { type MachineDefinition, RANGES_MACHINE, type Shape } from "@quorate/machine";
+import { RANGES_MACHINE } from "@quorate/keyed";
+import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { RunConfig } from "../facts/config.ts";
 import { withApplyHook } from "./apply-hook.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor, SizeExceeded } from "@quorate/base";
-import { encodeSealed } from "../../../packages/machine/src/rooms/state/state-codec.ts";
-import { weighState } from "../../../packages/machine/src/rooms/state/state-rules.ts";
+import { encodeSealed } from "../../../packages/machine/src/state/state-codec.ts";
+import { weighState } from "../../../packages/machine/src/state/state-rules.ts";
 import { checkState } from "../../../packages/base/src/value/prepare.ts";
 
 const nested = (levels: number, inner: unknown = 0): unknown => (levels === 0 ? inner : [nested(levels - 1, inner)]);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { APP_MACHINE, room } from "@quorate/app";
 import { routerOf } from "@quorate/client";
-import { COMMIT_ADDRESS, commitRequests } from "@quorate/machine";
+import { COMMIT_ADDRESS, commitRequests } from "@quorate/keyed";
 import { positionOf, POSITIONS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { startApp } from "./app-cluster.ts";
 

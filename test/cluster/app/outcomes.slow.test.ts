@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { APP_MACHINE, commandOf, outcomeCodec, room, table, typed } from "@quorate/app";
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { routerOf } from "@quorate/client";
-import { EFFECTS_MACHINE, effectsCommands, RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands, RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
 import { UntypedRooms } from "@quorate/sdk";
 import { bundleSource, sourceOf } from "../../server/app/bundle-source.ts";
 import { collect, startApp } from "./app-cluster.ts";

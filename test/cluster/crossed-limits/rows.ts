@@ -1,10 +1,11 @@
 /** How each limit is made small and crossed, and what proves that it was reached. */
 import assert from "node:assert/strict";
 import { operation } from "@quorate/kv";
-import { decodeBatch, RANGES_MACHINE } from "@quorate/machine";
+import { RANGES_MACHINE } from "@quorate/keyed";
+import { decodeBatch } from "@quorate/machine";
 import { guardClient, NET_LIMITS, type Socket } from "@quorate/net";
 import { ClientAccess, hashOf } from "@quorate/server/portable";
-import { rangesAnswers, rangesQueries } from "../../../packages/machine/src/system/transactions/queries.ts";
+import { rangesAnswers, rangesQueries } from "../../../packages/keyed/src/transactions/queries.ts";
 import type { ClusterOptions, VirtualClient } from "../virtual-cluster.ts";
 import { counters } from "./actor.ts";
 import { LARGE_KEY, type Scene, type Setting } from "./scene.ts";

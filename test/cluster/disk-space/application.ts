@@ -1,7 +1,8 @@
 /** An application that keeps values of one size in several kinds of storage, and knows what the manual plans for them. */
 import assert from "node:assert/strict";
 import { hasClass, PersistentMap } from "@quorate/base";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { jobQueue } from "../../../packages/sdk/src/recipes/job-queue.ts";
 import type { VirtualClient, VirtualCluster, VirtualNode } from "../virtual-cluster.ts";
 import { capacityOf, majorityBytesOf } from "./disks.ts";

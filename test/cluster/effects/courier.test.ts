@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor, errorWithReason } from "@quorate/base";
-import { BACKLOG_FULL, EFFECTS_MACHINE } from "@quorate/machine";
+import { EFFECTS_MACHINE } from "@quorate/keyed";
+import { BACKLOG_FULL } from "@quorate/machine";
 import { Courier } from "../../../packages/cluster/src/effects/courier.ts";
 import { failure, fakeCluster, fakeNode, fakeReplica, gate, inTurn, membershipOf } from "../fakes.ts";
 import { TestClock } from "../../test-clock.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EFFECTS_MACHINE, effectsCommands } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands } from "@quorate/keyed";
 import { NodeEffects } from "../../../packages/cluster/src/effects/node-effects.ts";
 import { callback, failure, fakeCluster, fakeNode, fakeReplica, inTurn, NO_BYTES } from "../fakes.ts";
 import { TestClock } from "../../test-clock.ts";

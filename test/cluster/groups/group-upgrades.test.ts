@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RANGES_MACHINE, SESSION_MACHINE } from "@quorate/machine";
+import { RANGES_MACHINE } from "@quorate/keyed";
+import { SESSION_MACHINE } from "@quorate/machine";
 import {
   activateGroups,
   findPendingUpgrade,

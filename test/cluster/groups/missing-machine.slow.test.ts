@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readClusterView } from "@quorate/cluster";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { findMissingMachine } from "@quorate/placement";
 import { startCluster } from "../virtual-cluster.ts";
 

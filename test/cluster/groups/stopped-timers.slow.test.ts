@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queue, room, typed } from "@quorate/app";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { listJobs } from "@quorate/sdk";
 import { collect, startApp } from "../app/app-cluster.ts";
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { watchQuery } from "@quorate/sdk/client-exports";
 import { startCluster } from "../virtual-cluster.ts";
 

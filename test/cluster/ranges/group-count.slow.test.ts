@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createAskNode, readClusterView, readForecast } from "@quorate/cluster";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { adviseMerge, chooseMachines, countGroupsForNodes, RANGE_LIMITS } from "@quorate/placement";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
 import { counter, COUNTERS, names, ORDERS, startRanges } from "./range-cluster.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { RangeOperator, rangesByMachine } from "@quorate/cluster";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { ALL_KEYS, KEYSPACE_MACHINE, overlaps, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { startCluster } from "../virtual-cluster.ts";
 

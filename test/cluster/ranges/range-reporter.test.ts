@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RANGES_MACHINE } from "@quorate/machine";
+import { RANGES_MACHINE } from "@quorate/keyed";
 import { rangeCodecs } from "@quorate/placement";
 import { ALL_KEYS, hasKey, KEYSPACE_MACHINE, spanOfKey } from "@quorate/ranges";
 import { RangeReporter } from "../../../packages/cluster/src/ranges/range-reporter.ts";

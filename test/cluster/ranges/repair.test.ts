@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { rangesOf } from "@quorate/catalog";
 import { queryGroup } from "@quorate/cluster";
 import { routerOf } from "@quorate/client";
-import { RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
+import { RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
 import { spanOfKey } from "@quorate/ranges";
 import { storeHalves } from "../../../packages/cluster/src/ranges/repair-report.ts";
 import { repairGroups } from "../../../packages/cluster/src/ranges/repair.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GROUP_MAP_TOPIC } from "@quorate/client";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { createCluster, startCluster } from "../virtual-cluster.ts";
 import { counter } from "./range-cluster.ts";
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { resetDates } from "@quorate/cluster";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { jobQueue, oncePer } from "@quorate/sdk/client-exports";
 import { parseCalendar } from "../../../packages/sdk/src/recipes/calendar.ts";
 import { createCluster, startCluster } from "../virtual-cluster.ts";

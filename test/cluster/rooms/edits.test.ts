@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
 import { ADMIN } from "../../../packages/server/src/security/permission.ts";

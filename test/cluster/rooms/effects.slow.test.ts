@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { callEffects, freezeGroups, listEffects, RangeOperator } from "@quorate/cluster";
-import { EFFECTS_MACHINE, effectsCommands, machineNameOf } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands } from "@quorate/keyed";
+import { machineNameOf } from "@quorate/machine";
 import { ALL_KEYS } from "@quorate/ranges";
 import { queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { keysIn } from "../transactions/accounts.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { callEffects, listEffects } from "@quorate/cluster";
-import { EFFECTS_MACHINE, effectsCommands, fromReducer, keyed, machineNameOf, refuse } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands, keyed } from "@quorate/keyed";
+import { fromReducer, machineNameOf, refuse } from "@quorate/machine";
 import { keysIn } from "../transactions/accounts.ts";
 import { type ClusterOptions, startCluster } from "../virtual-cluster.ts";
 import { inboxes, move, sales } from "./shop.ts";

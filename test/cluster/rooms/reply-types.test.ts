@@ -1,7 +1,8 @@
 /** `npm run typecheck` compiles this file. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed, type WithReply } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer, type WithReply } from "@quorate/machine";
 import { watchQuery } from "@quorate/sdk/client-exports";
 import { startCluster } from "../virtual-cluster.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
-import { COMMIT_ADDRESS, commitRequests } from "@quorate/machine";
+import { COMMIT_ADDRESS, commitRequests } from "@quorate/keyed";
 import { routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { watchQuery } from "@quorate/sdk/client-exports";
 import { allows } from "../../../packages/server/src/security/client-access.ts";

@@ -1,4 +1,5 @@
-import { fromReducer, keyed, refuse } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer, refuse } from "@quorate/machine";
 import { positionBound, positionOf } from "@quorate/ranges";
 import type { VirtualCluster } from "../virtual-cluster.ts";
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import type { RoomsWatch } from "@quorate/sdk/client-exports";
 import { startRanges } from "../ranges/range-cluster.ts";
 

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor, QuorateError } from "@quorate/base";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { watchQuery } from "@quorate/sdk/client-exports";
 import { collect } from "../ranges/range-cluster.ts";
 import { startCluster } from "../virtual-cluster.ts";
 import { inboxes, move, sales } from "./shop.ts";
-import { keysQuery } from "../../machine/rooms/keyed/keys-query.ts";
+import { keysQuery } from "../../keyed/rooms/keys-query.ts";
 
 /** A number stands for a text of that many MiB. */
 const reducer = {

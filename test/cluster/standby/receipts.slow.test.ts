@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queryGroup, RangeOperator, readLossReport, untilRepaired } from "@quorate/cluster";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { startStep } from "@quorate/placement";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
 import { sampleRows } from "../../abridged.ts";

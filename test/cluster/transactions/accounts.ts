@@ -2,14 +2,13 @@ import { routerOf } from "@quorate/client";
 import {
   COMMIT_ADDRESS,
   decodeReport,
-  fromReducer,
   keyed,
   RANGES_ADDRESS,
   RANGES_MACHINE,
   rangesCommands,
   rangesQueries,
-  refuse,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { fromReducer, refuse } from "@quorate/machine";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
 import type { TestContext } from "node:test";
 import { type ClusterOptions, startCluster } from "../virtual-cluster.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { QuorateError } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import { freezeGroups } from "@quorate/cluster";
-import { RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
+import { RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
 import { ALL_KEYS, initialPositions, spanOfPositions } from "@quorate/ranges";
 import { accounts, blobs, keysIn, startBank, stepOf } from "./accounts.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rangesResults } from "@quorate/machine";
+import { rangesResults } from "@quorate/keyed";
 import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
 import { Driver } from "../../../packages/cluster/src/transactions/driver.ts";
 import { aborting, bugs, callback, failure, fakeCluster, fakeNode, NO_BYTES } from "../fakes.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { startCluster } from "../virtual-cluster.ts";
 
 const counters = keyed(fromReducer({ name: "counters", version: 1, initial: 0, apply: (sum, by) => [sum + by, sum] }));

@@ -8,7 +8,7 @@ import {
   RANGES_ADDRESS,
   RANGES_MACHINE,
   rangesCommands,
-} from "@quorate/machine";
+} from "@quorate/keyed";
 import { FIRST_KEYED_GROUP, GROUPS_MAX } from "@quorate/ranges";
 import { NodeTransactions } from "../../../packages/cluster/src/transactions/node-transactions.ts";
 import {

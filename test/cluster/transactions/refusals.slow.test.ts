@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallFrame, ServerFrame } from "@quorate/client";
 import { compare, operation } from "@quorate/kv";
-import { COMMIT_ADDRESS, commitRequests, type Part, rangesCommands } from "@quorate/machine";
+import { COMMIT_ADDRESS, commitRequests, type Part, rangesCommands } from "@quorate/keyed";
 import { routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { startCluster } from "../virtual-cluster.ts";
 import { accounts, blobs, keysIn, startBank, stepOf } from "./accounts.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QuorateError } from "@quorate/base";
 import { routerOf } from "@quorate/client";
-import { COMMIT_ADDRESS, commitRequests, rangesResults, turnRequests, WEAK_MARK } from "@quorate/machine";
+import { COMMIT_ADDRESS, commitRequests, rangesResults, turnRequests, WEAK_MARK } from "@quorate/keyed";
 import { routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { allows } from "../../../packages/server/src/security/client-access.ts";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";

@@ -1,14 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { decodeCbor, encodeCbor, type QuorateError } from "@quorate/base";
-import {
-  compose,
-  fromReducer,
-  keyed,
-  SESSION_MACHINE,
-  sessionCommands,
-  type ReducerDefinition,
-} from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { compose, fromReducer, SESSION_MACHINE, sessionCommands, type ReducerDefinition } from "@quorate/machine";
 import { type ClusterOptions, MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";
 import type { Outcome } from "../test-client.ts";
 

@@ -2,14 +2,15 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 import { encodeCbor, lowerKnobs } from "@quorate/base";
 import { keyspaceMachine } from "@quorate/kv";
-import { type Composite, fromReducer, keyed, UnreadableRows } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { type Composite, fromReducer, UnreadableRows } from "@quorate/machine";
 import { KEYSPACE_MACHINE, POSITIONS, spanOfKey, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import fc from "fast-check";
 import { Audit } from "../../../packages/log/src/replica/audit/audit.ts";
 import { put, remove } from "../../kv/keyspace/group.ts";
 import { decide, reserve, resolve, sliceOf, write } from "../../machine/keyed-group.ts";
 import { imageBytes, repliesOf, restored } from "../../machine/log-of-machines.ts";
-import { mailer, MailGroup } from "../../machine/system/effects/mail.ts";
+import { mailer, MailGroup } from "../../keyed/effects/mail.ts";
 import { Folder } from "../store/folder.ts";
 import { head } from "../store/images.ts";
 

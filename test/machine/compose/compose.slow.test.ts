@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { keyed, RANGES_MACHINE } from "@quorate/keyed";
 import {
   compose,
   type Composite,
   DATE_MACHINE,
   encodeBatch,
   fromReducer,
-  keyed,
   type MachineDefinition,
   type MachineFault,
-  RANGES_MACHINE,
   SESSION_LIMITS,
   SESSION_MACHINE,
   sessionCommands,
@@ -19,7 +18,7 @@ import {
   type Settlement,
   settlementError,
 } from "@quorate/machine";
-import { machineSuite } from "@quorate/machine/suite";
+import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { digestReply, digestStep } from "../../../packages/machine/src/contract/digest.ts";
 import { begun } from "../begun.ts";
 import {

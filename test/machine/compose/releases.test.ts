@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { keyed } from "@quorate/keyed";
 import {
   type At,
   type Composite,
   compose,
   encodeBatch,
   fromReducer,
-  keyed,
   type MachineDefinition,
   type Shape,
 } from "@quorate/machine";
-import { machineSuite } from "@quorate/machine/suite";
+import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { imageBytes, LogOfMachines, restored } from "../log-of-machines.ts";
 
 /** Two replicas of one log, of which only the second one already runs the next release. */

@@ -1,16 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
+import { keyed, RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
 import {
   CallFailure,
   describeCall,
   encodeBatch,
   fromReducer,
-  keyed,
   type MachineCall,
   nameStep,
-  RANGES_ADDRESS,
-  rangesCommands,
   sessionCommands,
 } from "@quorate/machine";
 import { decide, Group, overflow, recorder, rooms, write } from "../keyed-group.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { compose, failReplica, fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { compose, failReplica, fromReducer } from "@quorate/machine";
 import { failReplica as failInOtherCopy } from "quorate";
 import { isReplicaFailure } from "../../../packages/machine/src/contract/replica-failure.ts";
 import { decide, Group, recorder, write } from "../keyed-group.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed, RANGES_MACHINE } from "@quorate/machine";
+import { keyed, RANGES_MACHINE } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { Group, reserve, write } from "../keyed-group.ts";
 
 test("in a log that knows no refusals, only a part of a transaction may refuse", () => {

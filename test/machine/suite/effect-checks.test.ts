@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed, refuse } from "@quorate/machine";
-import { machineSuite } from "@quorate/machine/suite";
+import { keyed } from "@quorate/keyed";
+import { fromReducer, refuse } from "@quorate/machine";
+import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 
 const OPTIONS = { command: () => "command", runs: 1, steps: 4 };
 const reducerOf = (name: string, act) =>

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor } from "@quorate/base";
-import { fromReducer, keyed } from "@quorate/machine";
-import { machineSuite } from "@quorate/machine/suite";
-import { assertSameImage, observeImage } from "../../../packages/machine/src/suite/observed-image.ts";
-import { assertSame, observeBytes } from "../../../packages/machine/src/suite/observed.ts";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
+import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { assertSameImage, observeImage } from "../../../packages/quorate/src/machine-suite/observed-image.ts";
+import { assertSame, observeBytes } from "../../../packages/quorate/src/machine-suite/observed.ts";
 
 let outside = 0;
 const bank = (apply, rest = {}) => fromReducer({ name: "bank", version: 1, initial: { cents: 0 }, apply, ...rest });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withKeys } from "../../../packages/machine/src/suite/rooms.ts";
+import { withKeys } from "../../../packages/quorate/src/machine-suite/rooms.ts";
 import { rooms } from "../keyed-group.ts";
 import { alarms, notes } from "../log-of-machines.ts";
 

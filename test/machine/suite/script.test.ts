@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createSeededRandom, makeScript } from "../../../packages/machine/src/suite/script.ts";
+import { createSeededRandom, makeScript } from "../../../packages/quorate/src/machine-suite/script.ts";
 
 const scriptOf = (steps: number) => makeScript(createSeededRandom(1, 0), steps, () => new Uint8Array(0));
 

@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
-import { THREW } from "../../../packages/machine/src/suite/observed.ts";
-import { chunksOf, resultOrThrew, TestedMachine, WatchedPair } from "../../../packages/machine/src/suite/subject.ts";
+import { THREW } from "../../../packages/quorate/src/machine-suite/observed.ts";
+import {
+  chunksOf,
+  resultOrThrew,
+  TestedMachine,
+  WatchedPair,
+} from "../../../packages/quorate/src/machine-suite/subject.ts";
 import { notes } from "../log-of-machines.ts";
 
 const stepOf = (delayMs: number, kind = "command") => ({ kind, session: 7, command: encodeCbor("x"), delayMs });

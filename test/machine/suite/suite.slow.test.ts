@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { type MachineDefinition, recordImage } from "@quorate/machine";
-import { machineSuite } from "@quorate/machine/suite";
+import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { alarms, type AlarmShape } from "../log-of-machines.ts";
 
 type Machine = ReturnType<typeof alarms.create>;

@@ -1,6 +1,7 @@
 /** The oracle: every value that each row has had. The writes of a row take turns, so their order is known. */
 import assert from "node:assert/strict";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 
 export const KEYSPACE = "orders";

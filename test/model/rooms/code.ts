@@ -3,7 +3,8 @@
  * that in its journal. A room that deletes itself sends the journal to the archive, so nothing that happened is lost.
  */
 import { loadApp, queue, room, typed } from "@quorate/app";
-import { fromReducer, keyed, refuse } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer, refuse } from "@quorate/machine";
 import * as v from "valibot";
 import { hang, spend } from "../../../sim/src/world/runners.ts";
 

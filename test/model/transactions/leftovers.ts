@@ -1,5 +1,5 @@
 import { routerOf } from "@quorate/client";
-import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/machine";
+import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/keyed";
 import type { Run } from "../harness/run.ts";
 
 /** Waits until no group has anything left of a transaction or a move. */

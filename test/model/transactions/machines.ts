@@ -1,5 +1,6 @@
 /** The keyed machines in the transactions. Their reducers are their own models. */
-import { fromReducer, keyed, refuse } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer, refuse } from "@quorate/machine";
 
 export const REDUCERS = {
   accounts: {

@@ -8,7 +8,7 @@ import {
   effectsCommands,
   RANGES_ADDRESS,
   rangesCommands,
-} from "@quorate/machine";
+} from "@quorate/keyed";
 import { frameOf } from "../scripted-socket.ts";
 
 export const FILLERS: readonly unknown[] = [0, {}, [], new Uint8Array(0), new Map(), new Date(0), { 1000: 0 }];

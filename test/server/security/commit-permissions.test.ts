@@ -9,7 +9,7 @@ import {
   RANGES_ADDRESS,
   turnRequests,
   WEAK_MARK,
-} from "@quorate/machine";
+} from "@quorate/keyed";
 import { spanOfKey, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { allows } from "../../../packages/server/src/security/client-access.ts";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";

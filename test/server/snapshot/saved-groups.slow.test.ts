@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Client } from "@quorate/client";
-import { RANGES_MACHINE } from "@quorate/machine";
+import { RANGES_MACHINE } from "@quorate/keyed";
 import { MAJORITY } from "@quorate/paxos";
 import { initialGroupMap, initialPositions, positionOf } from "@quorate/ranges";
 import {

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { operation } from "@quorate/kv";
-import { fromReducer, keyed, refuse, type Room } from "@quorate/machine";
-import { machineSuite } from "@quorate/machine/suite";
+import { keyed } from "@quorate/keyed";
+import { fromReducer, refuse, type Room } from "@quorate/machine";
+import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import type { Quorate } from "@quorate/sdk";
 import { type SimulationOptions, simulate } from "@quorate/sim";
 import {

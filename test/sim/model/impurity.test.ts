@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
-import { compose, encodeBatch, fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { compose, encodeBatch, fromReducer } from "@quorate/machine";
 import { Coverage } from "../../../sim/src/facts/coverage.ts";
 import { withApplyHook } from "../../../sim/src/model/apply-hook.ts";
 import { Impurity } from "../../../sim/src/model/impurity.ts";

@@ -1,4 +1,5 @@
-import { type At, fromReducer, keyed, type KeyedMachineDefinition, refuse } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { type At, fromReducer, refuse } from "@quorate/machine";
 import { type Acquire, checkCommand, type Command, type Result } from "./command.ts";
 import { addResult, dropOldResults, NO_RESULTS, RESULT_LIFETIME_MS, type Results } from "./results.ts";
 

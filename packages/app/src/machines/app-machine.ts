@@ -1,13 +1,6 @@
 import { cbor, type Codec, SizeExceeded } from "@quorate/base";
-import {
-  type ExtendedDefinition,
-  isOutcomePiece,
-  keyedBy,
-  keyedCodecs,
-  type RoomMessages,
-  type RoomsDefinition,
-  rulesOf,
-} from "@quorate/machine";
+import { isOutcomePiece, keyedBy, keyedCodecs, type RoomMessages, type RoomsDefinition } from "@quorate/keyed";
+import { type ExtendedDefinition, rulesOf } from "@quorate/machine";
 import { InLogLogic } from "../old-logs/in-log-logic.ts";
 import { outcomeCodec, outcomeKinds } from "../outcomes/outcome.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkCall } from "./app-messages.ts";

@@ -1,6 +1,7 @@
 /** Checks an outcome against its room, and applies it. It runs no code of the application. */
 import { crc32c } from "@quorate/base";
-import { type CallRoom, type LeaderView, notReady, refuse, STALE } from "@quorate/machine";
+import type { LeaderView } from "@quorate/keyed";
+import { type CallRoom, notReady, refuse, STALE } from "@quorate/machine";
 import {
   applyChange,
   baseOf,

@@ -1,11 +1,10 @@
 import { checkNull, errorWithReason, isResourceFailure, reasonOf, resourceFailure, tupleCodec } from "@quorate/base";
+import { KeyedMachine, type LeaderView } from "@quorate/keyed";
 import {
   type At,
   corruptImage,
   type Image,
-  KeyedMachine,
   Later,
-  type LeaderView,
   type LogServices,
   type MachineContext,
   type MachineDefinition,

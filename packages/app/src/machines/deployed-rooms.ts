@@ -1,8 +1,8 @@
 /** What deployed rooms do alike under all versions of the log: they follow the deploy, and answer reads. */
 import { encodeCbor, Knob, REASONS } from "@quorate/base";
+import type { DeployedCode } from "@quorate/keyed";
 import {
   CallRoom,
-  type DeployedCode,
   expand,
   findRefusal,
   findUnreadiness,

@@ -1,14 +1,12 @@
+import type { DeployedCode, LeaderView, RoomLogic } from "@quorate/keyed";
 import {
   type At,
   BACKLOG_FULL,
   CallRoom,
-  type DeployedCode,
   dueMsOfDate,
   KEY_RESERVED,
-  type LeaderView,
   POSTPONED_MS,
   refuse,
-  type RoomLogic,
   rulesOf,
   SEALED_STATES,
   type Soon,

@@ -14,7 +14,8 @@
  * - A row has the shape of a room without a timer, so snapshots and moves treat it like a room.
  */
 import { checkBytes, checkText, checkTuple, crc32c, encodeCbor, isObject, xxh32 } from "@quorate/base";
-import { KEY_LENGTH_MAX, keyBeside, refuse, SEALED_STATES, type SideRow } from "@quorate/machine";
+import { KEY_LENGTH_MAX } from "@quorate/keyed";
+import { keyBeside, refuse, SEALED_STATES, type SideRow } from "@quorate/machine";
 import { isPlainObject } from "../definitions/checks.ts";
 import { type Outcome, outcomeCodec, type UploadedOutcome } from "../outcomes/outcome.ts";
 import type { StoredRoom } from "../runtime/contract.ts";

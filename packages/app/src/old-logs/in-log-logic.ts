@@ -1,4 +1,5 @@
-import { type AnyReducerDefinition, type DeployedCode, ReducerLogic, type Room, type Soon } from "@quorate/machine";
+import { type DeployedCode, ReducerLogic } from "@quorate/keyed";
+import type { AnyReducerDefinition, Room, Soon } from "@quorate/machine";
 import type { AppAnswer, AppCall, AppQuery } from "../machines/app-messages.ts";
 import { type AppLog, codeOf } from "../machines/code-machine.ts";
 import { APP_MACHINE } from "../machines/code-messages.ts";

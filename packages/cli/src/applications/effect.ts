@@ -3,15 +3,8 @@ import { type Command, InvalidArgumentError } from "commander";
 import { decodeWithMaps, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { callEffects, hasEffects, listEffects, nameEnds } from "@quorate/cluster";
-import {
-  type EffectId,
-  jobCodec,
-  matchesRoute,
-  type PendingEffect,
-  QUEUE,
-  routeOf,
-  type RoutePattern,
-} from "@quorate/machine";
+import { type EffectId, matchesRoute, type PendingEffect, type RoutePattern } from "@quorate/keyed";
+import { jobCodec, QUEUE, routeOf } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { inspect } from "node:util";

@@ -1,13 +1,12 @@
 import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import {
-  type Caller,
-  type CallOptions,
   KEY_LIST_MAX,
   type KeyedConvertCommand,
   type KeyedOutdatedAnswer,
   type KeyedOutdatedQuery,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import type { Caller, CallOptions } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 
 /** The groups that are asked at the same time. Few, so that users' calls get their turn. */

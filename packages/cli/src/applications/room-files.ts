@@ -13,7 +13,8 @@ import {
   unknown,
   wholeNumber,
 } from "@quorate/io/json";
-import { checkRoomEdit, decodeSealed, type RoomEdit } from "@quorate/machine";
+import { checkRoomEdit, type RoomEdit } from "@quorate/keyed";
+import { decodeSealed } from "@quorate/machine";
 import type { UntypedRooms } from "@quorate/sdk";
 import { parseExactJson, parseRoomJson, toRoomJson } from "../shared/room-json.ts";
 import { writeLines } from "../shared/write-lines.ts";

@@ -6,7 +6,7 @@ import { type CatalogState, catalogMachine } from "@quorate/catalog";
 import { retryWithin, routerOf } from "@quorate/client";
 import { addReports, isBuiltInMachine, listEffects, untilRepaired } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
-import { EFFECTS_MACHINE } from "@quorate/machine";
+import { EFFECTS_MACHINE } from "@quorate/keyed";
 import { showNote } from "@quorate/placement";
 import { KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { checkStoredTenant, inUsersWords, type Quorate, TABLE_KEYSPACES, UntypedRooms } from "@quorate/sdk";

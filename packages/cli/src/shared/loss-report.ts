@@ -1,6 +1,6 @@
 import type { LossReport } from "@quorate/cluster";
 import type { MissingGroup } from "@quorate/log";
-import type { GroupWrites, MachineSpan } from "@quorate/machine";
+import type { GroupWrites, MachineSpan } from "@quorate/keyed";
 import { isOneKey, KEYSPACE_MACHINE, roomOfRoutingKey, showBound } from "@quorate/ranges";
 
 export function showMachine({ machine }: { readonly machine: string }): string {

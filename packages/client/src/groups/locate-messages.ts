@@ -7,7 +7,8 @@ import {
   messageCodec,
   objectField,
 } from "@quorate/base";
-import { boundField, MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
+import { boundField } from "@quorate/keyed";
+import { MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import type { RangeHint } from "@quorate/ranges";
 
 /** The topic of the node request that finds the range of a routing key. */

@@ -1,7 +1,8 @@
 import { QuorateError } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import { random48Bits, type Replica } from "@quorate/log";
-import { DATE_MACHINE, EFFECTS_MACHINE, machineNameOf, needsOf, RANGES_MACHINE } from "@quorate/machine";
+import { EFFECTS_MACHINE, RANGES_MACHINE } from "@quorate/keyed";
+import { DATE_MACHINE, machineNameOf, needsOf } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { DATE_TOPIC, dateCodec } from "@quorate/sdk";

@@ -5,7 +5,7 @@
  * prediction costs only a needless run of a method, or a further entry in the log.
  */
 import { APP_MACHINE } from "@quorate/app";
-import { type Claimant, type MachineAccess, SpanIndex } from "@quorate/machine";
+import { type Claimant, type MachineAccess, SpanIndex } from "@quorate/keyed";
 import { roomOfRoutingKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import type { Calls, LockChange } from "./find-calls.ts";
 import type { Guess } from "./guesses.ts";

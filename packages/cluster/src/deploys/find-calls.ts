@@ -11,12 +11,12 @@ import {
   isOutcomePiece,
   isWeak,
   KEY_LENGTH_MAX,
-  machineNameOf,
   mayHaveParts,
   RANGES_MACHINE,
   type RangesCommand,
   rangesCommands,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { machineNameOf } from "@quorate/machine";
 import { roomOfRoutingKey } from "@quorate/ranges";
 
 export interface Call {

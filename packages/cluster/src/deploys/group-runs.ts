@@ -34,7 +34,8 @@ import {
 } from "@quorate/app";
 import { IdMap, QuorateError } from "@quorate/base";
 import type { Done, GroupReplica, Inspector } from "@quorate/log";
-import { type AppliedRoom, decodeSealed, type Reply } from "@quorate/machine";
+import type { AppliedRoom } from "@quorate/keyed";
+import { decodeSealed, type Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { NodeContext } from "../runtime/node-context.ts";
 import type { Attempts, CodeHealth } from "./code-health.ts";

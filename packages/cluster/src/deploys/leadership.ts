@@ -1,6 +1,7 @@
 import { type Deploy, findCode, roomsOf } from "@quorate/app";
 import type { Inspector } from "@quorate/log";
-import { type LeaderView, machinesOf, type RangesState } from "@quorate/machine";
+import type { LeaderView, RangesState } from "@quorate/keyed";
+import { machinesOf } from "@quorate/machine";
 
 /** What a leader needs to run the code of a group, at one moment. */
 export interface Leadership {

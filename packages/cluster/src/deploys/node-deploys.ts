@@ -1,7 +1,7 @@
 import { APP_MACHINE, CODE_MACHINE, codeCodecs, type Deploy } from "@quorate/app";
 import { pause, type StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import { EFFECTS_MACHINE } from "@quorate/machine";
+import { EFFECTS_MACHINE } from "@quorate/keyed";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Duty } from "../runtime/duty.ts";

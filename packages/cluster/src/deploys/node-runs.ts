@@ -10,7 +10,8 @@ import {
 import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import { type GroupReplica, random48Bits, type Replica } from "@quorate/log";
-import { findSettledNumber, type MachineFault, Reader, TIMER_DUE } from "@quorate/machine";
+import { TIMER_DUE } from "@quorate/keyed";
+import { findSettledNumber, type MachineFault, Reader } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";

@@ -1,7 +1,8 @@
 import { APP_MACHINE, commandOf, NO_BYTES, outcomeCodec } from "@quorate/app";
 import { crc32c, encodeCbor, type QueuedRequestId, QuorateError, type RequestId } from "@quorate/base";
 import type { Done } from "@quorate/log";
-import type { OutcomePiece, Reply } from "@quorate/machine";
+import type { OutcomePiece } from "@quorate/keyed";
+import type { Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { Bugs } from "../runtime/bugs.ts";
 

@@ -4,8 +4,6 @@ import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
   type Backlog,
-  type Caller,
-  clipReason,
   type Delivery,
   type EffectId,
   EFFECTS_MACHINE,
@@ -17,13 +15,17 @@ import {
   type EffectsResult,
   effectsResults,
   type Failure,
-  type MachineDefinition,
   type PendingEffect,
+  waitingLaneOf,
+} from "@quorate/keyed";
+import {
+  type Caller,
+  clipReason,
+  type MachineDefinition,
   QUEUE,
   REVISION_JUMP,
   routeOf,
   type Shape,
-  waitingLaneOf,
 } from "@quorate/machine";
 import { must } from "@quorate/paxos";
 import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";

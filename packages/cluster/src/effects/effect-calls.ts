@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import { type CallOptions, type PendingEffect, QUEUE, routeOf } from "@quorate/machine";
+import type { PendingEffect } from "@quorate/keyed";
+import { type CallOptions, QUEUE, routeOf } from "@quorate/machine";
 import { type Connection, queryEffects } from "../runtime/group-calls.ts";
 
 /** Yields the effects that a group has not delivered, oldest first. */

@@ -1,5 +1,5 @@
 import { Knob } from "@quorate/base";
-import type { NextQuery, TargetSpan } from "@quorate/machine";
+import type { NextQuery, TargetSpan } from "@quorate/keyed";
 
 /** A lane with this many channels takes no more. */
 const LANE_CHANNELS_MAX = new Knob("effects.laneChannelsMax", 128);

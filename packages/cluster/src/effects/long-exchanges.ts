@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { type Backlog, isInLongExchange, type PendingEffect } from "@quorate/machine";
+import { type Backlog, isInLongExchange, type PendingEffect } from "@quorate/keyed";
 import { nameEnds, nameRoom } from "./effect-calls.ts";
 
 /** An effect waits 1 ms for this many hops before it. So 10,000 hops take a minute, and a million take six days. */

@@ -1,6 +1,7 @@
 import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import { EFFECTS_MACHINE, machineNameOf, needsOf, type PendingEffect } from "@quorate/machine";
+import { EFFECTS_MACHINE, type PendingEffect } from "@quorate/keyed";
+import { machineNameOf, needsOf } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";

@@ -1,5 +1,6 @@
 import { kvMachine } from "@quorate/kv";
-import { type ApplyCommand, jobCodec, type Settlement } from "@quorate/machine";
+import type { ApplyCommand } from "@quorate/keyed";
+import { jobCodec, type Settlement } from "@quorate/machine";
 import { dueMark, JobKeys, jobName } from "@quorate/sdk";
 
 const { name: KV, codecs } = kvMachine();

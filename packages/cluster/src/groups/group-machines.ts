@@ -3,6 +3,7 @@ import type { RequestId } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { EntryCounts, KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quorate/kv";
 import { countingLockMachine, LockCounts } from "@quorate/lock";
+import { EFFECTS_MACHINE, effectsMachine, RANGES_MACHINE, rangesMachine } from "@quorate/keyed";
 import {
   type CallTracer,
   compose,
@@ -10,13 +11,9 @@ import {
   type Composite,
   DATE_MACHINE,
   dateMachine,
-  EFFECTS_MACHINE,
-  effectsMachine,
   type MachineDefinition,
   type MachineFault,
   needsOf,
-  RANGES_MACHINE,
-  rangesMachine,
   SESSION_MACHINE,
   type Shape,
 } from "@quorate/machine";

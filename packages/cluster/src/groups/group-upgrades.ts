@@ -1,6 +1,7 @@
 import { checkBoolean, checkInt, checkList, type Codec, tupleCodec } from "@quorate/base";
 import type { PendingUpgrade, Replica } from "@quorate/log";
-import { RANGES_MACHINE, SESSION_MACHINE } from "@quorate/machine";
+import { RANGES_MACHINE } from "@quorate/keyed";
+import { SESSION_MACHINE } from "@quorate/machine";
 
 /**
  * The topic of the node request that brings the newest versions of keyed machines into force in all

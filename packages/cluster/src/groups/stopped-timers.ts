@@ -13,14 +13,8 @@ import { APP_MACHINE } from "@quorate/app";
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import type { GroupReplica, Inspector, Replica } from "@quorate/log";
-import {
-  type Caller,
-  KEY_LIST_MAX,
-  machinesOf,
-  needsOf,
-  type RestartTimers,
-  type StoppedTimersAnswer,
-} from "@quorate/machine";
+import { KEY_LIST_MAX, type RestartTimers, type StoppedTimersAnswer } from "@quorate/keyed";
+import { type Caller, machinesOf, needsOf } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { type Duty, IDLE } from "../runtime/duty.ts";

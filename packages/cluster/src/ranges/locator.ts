@@ -1,6 +1,7 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import { type LocateRequest, pause } from "@quorate/client";
-import type { Place, ReadLevel } from "@quorate/machine";
+import type { Place } from "@quorate/keyed";
+import type { ReadLevel } from "@quorate/machine";
 import {
   GROUPS_MAX,
   hasKey,

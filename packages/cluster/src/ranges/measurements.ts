@@ -1,6 +1,7 @@
 import { type Clock, Knob } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import { type RangesReport, ROWS_MISSING } from "@quorate/machine";
+import type { RangesReport } from "@quorate/keyed";
+import { ROWS_MISSING } from "@quorate/machine";
 import type { Segment } from "@quorate/placement";
 import type { Span } from "@quorate/ranges";
 import { queryLocally } from "../runtime/read-locally.ts";

@@ -1,5 +1,5 @@
 import { backoffMs } from "@quorate/base";
-import { PATIENCE_MS_MIN } from "@quorate/machine";
+import { PATIENCE_MS_MIN } from "@quorate/keyed";
 import { SLICE_BYTES } from "./slice-move.ts";
 
 /** Its export still fits into one command. */

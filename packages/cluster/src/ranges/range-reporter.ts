@@ -1,7 +1,8 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import { ATTEMPTS_SINCE, type MachineDefinition, machineNameOf, RANGES_MACHINE, type Shape } from "@quorate/machine";
+import { ATTEMPTS_SINCE, RANGES_MACHINE } from "@quorate/keyed";
+import { type MachineDefinition, machineNameOf, type Shape } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { type GroupRanges, type Segment, type SizedRange, type SurveyRequest, weightOf } from "@quorate/placement";
 import { ALL_KEYS, hasKey, intersect, IntervalMap, KEYSPACE_MACHINE, positionBound, type Span } from "@quorate/ranges";

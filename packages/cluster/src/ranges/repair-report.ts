@@ -1,7 +1,7 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import { catalogMachine, rangesOf, type RepairReport } from "@quorate/catalog";
 import { pause } from "@quorate/client";
-import { fitWrites, type HalfTransaction, pageOfHalves } from "@quorate/machine";
+import { fitWrites, type HalfTransaction, pageOfHalves } from "@quorate/keyed";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { callGroup, changeRanges, queryGroup, readPages } from "../runtime/group-calls.ts";

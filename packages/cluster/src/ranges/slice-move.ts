@@ -22,9 +22,9 @@ import {
   type MachineSpan,
   PATIENCE_MS_MAX,
   PATIENCE_MS_MIN,
-  type Span,
   type Vote,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import type { Span } from "@quorate/machine";
 import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { abortOf } from "../transactions/attempt-calls.ts";

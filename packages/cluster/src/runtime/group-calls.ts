@@ -3,7 +3,6 @@ import { QuorateError } from "@quorate/base";
 import { catalogMachine, type RangeCommand } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
 import {
-  type CallOptions,
   decodeReport,
   EFFECTS_MACHINE,
   effectsAddress,
@@ -24,8 +23,8 @@ import {
   type RangesReport,
   type RangesResult,
   rangesResults,
-  type ReadOptions,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import type { CallOptions, ReadOptions } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 
 export type Connection = Pick<Quorate, "client">;

@@ -1,12 +1,6 @@
 import type { Replica } from "@quorate/log";
-import {
-  decodeReport,
-  RANGES_MACHINE,
-  rangesQueries,
-  type RangesQuery,
-  type RangesReport,
-  type Reply,
-} from "@quorate/machine";
+import { decodeReport, RANGES_MACHINE, rangesQueries, type RangesQuery, type RangesReport } from "@quorate/keyed";
+import type { Reply } from "@quorate/machine";
 
 /** Own reads that begin together may exceed a low `readsMax` each time. Each turn answers at least one of them. */
 const ATTEMPTS_MAX = 100;

@@ -1,6 +1,7 @@
 /** A transaction in one group is one command, and needs no driver (rule 64). */
 import type { Done, GroupReplica } from "@quorate/log";
-import { machinesOf, readAbort, type Reply } from "@quorate/machine";
+import { readAbort } from "@quorate/keyed";
+import { machinesOf, type Reply } from "@quorate/machine";
 import { abortReply, type Commit, type DriverContext, type Submit } from "./driver.ts";
 
 /** Returns the test whether this node leads, and every replica of the group knows `apply`. */

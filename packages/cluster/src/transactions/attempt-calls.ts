@@ -4,7 +4,6 @@ import { pause, routerOf } from "@quorate/client";
 import {
   type Abort,
   type Attempt,
-  clipReason,
   COMMIT_ADDRESS,
   type CommitRequest,
   commitRequests,
@@ -14,7 +13,8 @@ import {
   type RangesResult,
   readAbort,
   type Verdict,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { clipReason } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { type AtRevision, callRanges, queryGroup, type ReportFor } from "../runtime/group-calls.ts";

@@ -9,7 +9,7 @@ import {
   tupleCodec,
 } from "@quorate/base";
 import type { LeaseHolder, Replica } from "@quorate/log";
-import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/machine";
+import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/keyed";
 import { probeRead, type ServedReplica } from "@quorate/net";
 
 const GROUPS_MAX = 100_000;

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import { type KeptOutcome, PARTS_MAX, RANGES_MACHINE } from "@quorate/machine";
+import { type KeptOutcome, PARTS_MAX, RANGES_MACHINE } from "@quorate/keyed";
 import { must } from "@quorate/paxos";
 import { type Duty, IDLE } from "../runtime/duty.ts";
 import type { NodeContext } from "../runtime/node-context.ts";

@@ -33,9 +33,9 @@ import {
   type RangesResult,
   rangesResults,
   readAbort,
-  type Reply,
   type Vote,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import type { Reply } from "@quorate/machine";
 import { must } from "@quorate/paxos";
 import type { Bugs } from "../runtime/bugs.ts";
 import { abortOf, type AttemptCalls } from "./attempt-calls.ts";

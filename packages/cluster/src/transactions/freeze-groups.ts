@@ -1,6 +1,6 @@
 import { backoffMs, type Clock, type Code, QuorateError } from "@quorate/base";
 import { pause as sleep } from "@quorate/client";
-import { PATIENCE_MS_MAX, type RangesCommand } from "@quorate/machine";
+import { PATIENCE_MS_MAX, type RangesCommand } from "@quorate/keyed";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { callEffects, callRanges } from "../runtime/group-calls.ts";

@@ -1,6 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { Done } from "@quorate/log";
-import { peekParticipantStep, RANGES_ADDRESS, type Reply } from "@quorate/machine";
+import { peekParticipantStep, RANGES_ADDRESS } from "@quorate/keyed";
+import type { Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 
 /** Watches, and reads at followers, see a commit at most this much later. */

@@ -12,8 +12,8 @@ import {
   RANGES_ADDRESS,
   RANGES_MACHINE,
   rangesCommands,
-  type Reply,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import type { Reply } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, MAIN_GROUP } from "@quorate/ranges";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";

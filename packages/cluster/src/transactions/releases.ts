@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import type { KeptSlice, RangesCommand, Releasable } from "@quorate/machine";
+import type { KeptSlice, RangesCommand, Releasable } from "@quorate/keyed";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import type { AttemptCalls } from "./attempt-calls.ts";

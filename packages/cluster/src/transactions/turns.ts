@@ -5,16 +5,15 @@ import {
   type Claimant,
   isOlder,
   isWeak,
-  KEY_RESERVED,
   type MachineAccess,
   RANGES_MACHINE,
   rangesQueries,
   rangesResults,
-  type Reply,
   SpanIndex,
   type TurnRequest,
   turnRequests,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { KEY_RESERVED, type Reply } from "@quorate/machine";
 import type { Bugs } from "../runtime/bugs.ts";
 import type { AttemptCalls } from "./attempt-calls.ts";
 

@@ -1,6 +1,6 @@
 import { decodeCbor } from "@quorate/base";
 import { recordImage, recordRestore } from "../contract/record-image.ts";
-import { encodeState } from "../rooms/state/state-rules.ts";
+import { encodeState } from "../state/state-rules.ts";
 import { MACHINE_CHUNK_BYTES, outlineRecords } from "./composite-image.ts";
 
 /**

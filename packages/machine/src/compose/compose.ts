@@ -46,8 +46,8 @@ import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { SessionTable } from "../session/table.ts";
 import type { Image, MachineDefinition, Restore, Shape, StateMachine, Watcher } from "../contract/state-machine.ts";
-import type { ImportTarget } from "../contract/extensions.ts";
-import { mayHaveEmptyKey } from "../rooms/keyed/room-edits.ts";
+import type { ImportTarget } from "../contract/import-target.ts";
+import { mayHaveEmptyKey } from "../contract/import-target.ts";
 import { traceItems, traceWork } from "../contract/traced-work.ts";
 import { machineNameOf } from "../contract/versions.ts";
 

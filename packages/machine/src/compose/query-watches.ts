@@ -10,7 +10,7 @@ import { QuorateError, reasonOf, sameBytes } from "@quorate/base";
 import { decodeQueryWatch, type QueryWatchRequest } from "../contract/query-watch.ts";
 import { refusedRequest } from "../contract/refusals.ts";
 import type { Watcher } from "../contract/state-machine.ts";
-import { needsOf } from "../rooms/reducer/room.ts";
+import { needsOf } from "../reducer/room.ts";
 import { ROWS_MISSING } from "../rows/stored-rows.ts";
 import type { ActiveMachine, ActiveMachines } from "../step/active-machines.ts";
 import { requireWatchable } from "../step/answers.ts";

@@ -3,7 +3,8 @@ import type { Activation } from "./batch.ts";
 import type { BatchPlace } from "./machine-calls.ts";
 import type { LogRows, RowSums } from "../rows/row-machine.ts";
 import type { RowFiles } from "../rows/stored-rows.ts";
-import type { Image, Restore, StateHistory, Watcher } from "./state-machine.ts";
+import type { StateHistory } from "./capabilities.ts";
+import type { Image, Restore, Watcher } from "./state-machine.ts";
 
 /**
  * The final outcome of one request in the log. The log keeps the settlement until the client has

@@ -19,12 +19,6 @@ export interface ExtendedDefinition<S extends Shape = Shape> extends MachineDefi
   revisionMinOf?(command: S["command"]): number;
 }
 
-/** A machine into which an operator can import encoded states. */
-export interface ImportTarget<S extends Shape = Shape> {
-  /** See `Composite.countImportedValues`. */
-  countImportedValues(command: S["command"], session: number): number;
-}
-
 /** The fields of a reducer that say what it needs from its log. */
 export interface ReducerNeeds {
   readonly name: string;

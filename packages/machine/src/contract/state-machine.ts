@@ -1,5 +1,13 @@
 import type { Codec } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
+import type {
+  AuditCapability,
+  SessionCapability,
+  ShortageCapability,
+  TimerCapability,
+  UndoCapability,
+  UpgradeCapability,
+} from "./capabilities.ts";
 import type { Access, OwnedRanges, Shardable } from "./shardable.ts";
 import type { At, Shape } from "./shape.ts";
 
@@ -8,90 +16,24 @@ export type { At, Shape } from "./shape.ts";
 /**
  * A deterministic state machine. Its methods are synchronous and depend only on its state and their
  * arguments: no clock, no randomness, no I/O.
+ *
+ * It needs `apply` and `image`, and most machines have `query`, `watch` and `upgrade`. The interfaces that it extends are
+ * optional capabilities.
  */
-export interface StateMachine<S extends Shape> {
+export interface StateMachine<S extends Shape>
+  extends
+    UndoCapability,
+    TimerCapability<S>,
+    SessionCapability,
+    ShortageCapability<S>,
+    UpgradeCapability,
+    AuditCapability {
   /**
    * Applies a command and returns its result. To refuse a command, return a result that says so. If
    * `apply` throws, the result is `MACHINE_FAULT` on every replica. In that case `apply` must not
    * have changed the state.
    */
   apply(command: S["command"], at: At): S["result"];
-  /**
-   * Reverts the last `apply`. Called right after an `apply` whose result cannot be encoded, or is
-   * larger than `MachineContext.resultBytesMax`. If the result cannot be encoded, the client gets
-   * the error `MACHINE_FAULT`. If it is too large, the client gets `TOO_LARGE`, with the outcome
-   * `not-applied`.
-   *
-   * Without this method, the command stays applied, and its result is dropped.
-   */
-  undo?(): void;
-  /** Called after each batch. Drops what `undo` would need, so that deleted data is freed. */
-  forgetUndo?(): void;
-  /**
-   * Returns whether `command` would make the present state larger, without changing it. While the
-   * memory of a node is full, the leader refuses such commands with `MEMORY_FULL`. Without this
-   * method, it refuses all commands.
-   */
-  needsMemory?(command: S["command"], at: At): boolean;
-  /**
-   * Returns whether `command` would make the present state smaller, without changing it. While too few
-   * nodes have disk space, the leader refuses all other commands with `DISK_FULL`, unless `coordinates` accepts them.
-   */
-  freesSpace?(command: S["command"], at: At): boolean;
-  /**
-   * Returns whether `command` is a small write on the way to freeing space, such as the claim of a job. It must not change
-   * the state. While disks or memory are full, the leader accepts such commands until the nodes' margin is used up.
-   */
-  coordinates?(command: S["command"], at: At): boolean;
-  /** Describes old data that the state can do without. A node that is short of disk space has it dropped. */
-  history?(): StateHistory<S["command"]>;
-  /**
-   * Returns the earliest log time at which `advance` would change the state. Infinity means never.
-   * Without this method, `advance` is never called.
-   */
-  dueMs?(): number;
-  /**
-   * Expires everything that is due at `at.logTimeMs`. This is a separate step, called a clock step.
-   * It has its own revision, and runs before the commands of the same batch.
-   */
-  advance?(at: At, enter?: EnterKey, postpone?: PostponeFailure): void;
-  /**
-   * Returns the earliest log time at which something expires that concerns `command`. Only needed
-   * if `advance` limits how much expires in one step, and only called if it has left something.
-   * Without this method, `advanceFor` is never called.
-   */
-  dueMsFor?(command: S["command"]): number;
-  /**
-   * Expires everything that is due and concerns `command`. Called before `apply`, but only if the
-   * clock step of the batch has not expired all of it. This is a separate step with its own revision.
-   */
-  advanceFor?(command: S["command"], at: At, enter?: EnterKey): void;
-  /**
-   * Releases everything that `session` owned. Called when the session was closed or has expired.
-   */
-  sessionEnded?(session: number, at: At, enter?: EnterKey, postpone?: PostponeFailure): void;
-  /**
-   * Called in the first step after a failover that may have lost entries, once all sessions have
-   * ended. Clients may have seen revisions between `survivingRevision` and `at.revision` that no
-   * longer exist.
-   */
-  entriesLost?(at: At, survivingRevision: number): void;
-  /**
-   * Converts the state from the previous version to `at.version`, which comes into force with this
-   * step. It is called for each version in order, without gaps. If it throws, the replica stops,
-   * since it cannot apply any later step. By default, the state stays as it is.
-   *
-   * @param input - what `upgradeInput` returned on the leader. Absent for all but the last of several
-   * versions that come into force together, and in the stored entries of Quorate 0.1.0.
-   */
-  upgrade?(at: At, input?: Uint8Array): void;
-  /**
-   * Returns data for the upgrade to `version` that depends on the release. The leader writes it into
-   * the log, so that replicas of all releases get the same. Must not change the state.
-   */
-  upgradeInput?(version: number): Uint8Array;
-  /** Returns the oldest version in whose format a part of the state is stored. Default: the one in force. */
-  oldestVersion?(): number;
   /**
    * Answers a query without changing the state. Queries run between steps, and `at` describes the
    * last step. The machine must limit the size of the answer itself, for instance by pages.
@@ -108,23 +50,15 @@ export interface StateMachine<S extends Shape> {
    */
   image(): Image;
   /**
-   * Like `image`, but split by key, in ascending order, so that a difference between replicas can be
-   * traced to a key. Each `bytes` is valid until the next pair is read.
+   * Converts the state from the previous version to `at.version`, which comes into force with this
+   * step. It is called for each version in order, without gaps. If it throws, the replica stops,
+   * since it cannot apply any later step. By default, the state stays as it is.
+   *
+   * @param input - what `upgradeInput` returned on the leader. Absent for all but the last of several
+   * versions that come into force together, and in the stored entries of Quorate 0.1.0.
    */
-  parts?(): Iterable<readonly [key: string, bytes: Uint8Array]>;
+  upgrade?(at: At, input?: Uint8Array): void;
 }
-
-/**
- * A machine with a state for each key calls this before it runs the application's code for `key`. If
- * it throws, the machine treats that as an error of this code.
- */
-export type EnterKey = (key: string) => void;
-
-/**
- * Takes the error if the key that was entered last ran out of stack or memory, and is now as if
- * `enter` had thrown. The machine goes on with its other keys, so that one attempt finds all that fail.
- */
-export type PostponeFailure = (error: unknown) => void;
 
 /**
  * A snapshot of a state, read in chunks. Equal states must give equal bytes, whatever commands led
@@ -307,11 +241,4 @@ export interface MachineDefinition<S extends Shape> {
    * this method. Default: the log owns all keys.
    */
   positionOwner?(machine: StateMachine<S>): PositionOwner;
-}
-
-/** See `StateMachine.history`. */
-export interface StateHistory<Command> {
-  readonly bytes: number;
-  /** Returns a command that drops the oldest data, so that at most `bytesMax` remain. */
-  planShortening(bytesMax: number): Command;
 }

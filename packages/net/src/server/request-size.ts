@@ -9,16 +9,14 @@ import { CLIENT_LIMITS, type ClientFrame } from "@quorate/client";
 import {
   COMMIT_ADDRESS,
   commitRequests,
-  decodeQueryWatch,
-  EFFECT_BYTES_MAX,
   EFFECTS_MACHINE,
   effectsCommands,
   innerOfEffect,
   innerOfTransaction,
-  machineNameOf,
   RANGES_MACHINE,
   rangesCommands,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { decodeQueryWatch, EFFECT_BYTES_MAX, machineNameOf } from "@quorate/machine";
 
 type FrameWithPayload = Extract<ClientFrame, { kind: "call" | "read" | "watch" | "node-request" }>;
 

@@ -1,5 +1,5 @@
 import type { RepairPlan } from "@quorate/catalog";
-import type { HalfTransaction, OpenIntent, Receipt, ReceiptMark } from "@quorate/machine";
+import type { HalfTransaction, OpenIntent, Receipt, ReceiptMark } from "@quorate/keyed";
 
 /** What a closed group knows about commits over several groups. */
 export interface CommitRecords {

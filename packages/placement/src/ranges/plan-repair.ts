@@ -1,5 +1,5 @@
 import type { Assignment, GroupRepair, RepairedSpan, RepairPlan, RepairReport } from "@quorate/catalog";
-import type { HalfTransaction, KeptOutcome, KeptSlice, Place } from "@quorate/machine";
+import type { HalfTransaction, KeptOutcome, KeptSlice, Place } from "@quorate/keyed";
 import { initialHints, IntervalMap, ROUTING_END } from "@quorate/ranges";
 import { type CommitRecords, findHalves } from "./half-transactions.ts";
 

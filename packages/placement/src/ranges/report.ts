@@ -11,7 +11,8 @@ import {
   tupleCodec,
 } from "@quorate/base";
 import type { MachineRange } from "@quorate/catalog";
-import { boundField, MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
+import { boundField } from "@quorate/keyed";
+import { MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
 
 /** The topics of the node requests about ranges. `rangeCodecs` encodes them. */

@@ -1,7 +1,7 @@
 /** Users know rooms by name. They know neither the machine that has them all, nor sessions and request numbers. */
 import { APP_MACHINE, JOB_ROOMS, nameRoom, splitRoomKey } from "@quorate/app";
 import { describeRequest, QuorateError, removeRequestIds, replaceMachineName } from "@quorate/base";
-import { COMMIT_ADDRESS } from "@quorate/machine";
+import { COMMIT_ADDRESS } from "@quorate/keyed";
 
 const NO_APPLICATION =
   "The cluster has no application. Start all nodes with --allow-deploy, and run: quorate deploy FILE";

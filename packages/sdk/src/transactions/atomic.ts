@@ -1,12 +1,6 @@
 import { argument, encodeWithMaps, type Uninferred } from "@quorate/base";
-import {
-  type CallOptions,
-  mayPass,
-  type PlannedCommand,
-  type Replying,
-  type ReplyTo,
-  type Transactional,
-} from "@quorate/machine";
+import { mayPass } from "@quorate/keyed";
+import type { CallOptions, PlannedCommand, Replying, ReplyTo, Transactional } from "@quorate/machine";
 import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
 import { Contest, type TransactionContext } from "./contest.ts";
 import { abortError, type TryAbort } from "./errors.ts";

@@ -1,7 +1,6 @@
 import { type Clock, type Code, QuorateError } from "@quorate/base";
 import { limitWait, type RangeRouter } from "@quorate/client";
 import {
-  type CallOptions,
   type Claimant,
   COMMIT_ADDRESS,
   commitRequests,
@@ -11,7 +10,8 @@ import {
   rangesResults,
   turnRequests,
   WEAK_MARK,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import type { CallOptions } from "@quorate/machine";
 import { intersect } from "@quorate/ranges";
 import { throwNotApplied } from "./errors.ts";
 import type { Lobby } from "./lobby.ts";

@@ -2,8 +2,6 @@ import { backoffMs, type Clock, hasInnerReason, isThenable, nextBackoffMs, Quora
 import { keyedFraction, limitWait, pause, type RangeRouter } from "@quorate/client";
 import {
   type Abort,
-  type CallOptions,
-  callOptionsOf,
   COMMIT_ADDRESS,
   type CommitRequest,
   type MachineAccess,
@@ -11,7 +9,8 @@ import {
   PATIENCE_MS_MIN,
   type RangesResult,
   rangesResults,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { type CallOptions, callOptionsOf } from "@quorate/machine";
 import { notActiveError } from "../not-active.ts";
 import { Claim } from "./claim.ts";
 import { describeTries, isConflict, type TryAbort } from "./errors.ts";

@@ -1,7 +1,8 @@
 import { APP_MACHINE } from "@quorate/app";
 import { type Code, QuorateError, readStoredReason } from "@quorate/base";
 import { KEYSPACE_MACHINE, parseRoutingKey } from "@quorate/kv";
-import { type Abort, type MachineSpan, refusedError } from "@quorate/machine";
+import type { Abort, MachineSpan } from "@quorate/keyed";
+import { refusedError } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey } from "@quorate/ranges";
 import { nameTarget } from "../app/room-errors.ts";
 

@@ -1,5 +1,5 @@
 import { createSortedMap, Knob, type SortedMap } from "@quorate/base";
-import { type Claimant, isOlder, type MachineAccess } from "@quorate/machine";
+import { type Claimant, isOlder, type MachineAccess } from "@quorate/keyed";
 import { isOneKey } from "@quorate/ranges";
 
 /** This many transactions of a connection may ask for a turn on one key at once. */

@@ -1,11 +1,9 @@
 import { QuorateError } from "@quorate/base";
+import { type MachineAccess, mayPass, READ_KEYS_MAX } from "@quorate/keyed";
 import {
   type CallOptions,
-  type MachineAccess,
   machineNameOf,
-  mayPass,
   type PlannedCommand,
-  READ_KEYS_MAX,
   type ReadCheck,
   type ReadOptions,
   type Span,

@@ -4,15 +4,12 @@ import {
   type CommitRequest,
   commitRequests,
   type MachineAccess,
-  machineNameOf,
   type MachineSpan,
   type Part,
   PARTS_MAX,
-  type PlannedCommand,
-  type ReadCheck,
-  type Span,
   TRANSACTION_BYTES_MAX,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import { machineNameOf, type PlannedCommand, type ReadCheck, type Span } from "@quorate/machine";
 import { intersect, MAIN_GROUP, positionOf, type RangeHint } from "@quorate/ranges";
 import type { Contest } from "./contest.ts";
 import type { TryAbort } from "./errors.ts";

@@ -1,12 +1,6 @@
 import { KEYSPACE_MACHINE, keyspaceCodecs, keyspaceMachine } from "@quorate/kv";
-import {
-  type CommitRequest,
-  isWeak,
-  machineNameOf,
-  type MachineSpan,
-  type Part,
-  type TurnRequest,
-} from "@quorate/machine";
+import { type CommitRequest, isWeak, type MachineSpan, type Part, type TurnRequest } from "@quorate/keyed";
+import { machineNameOf } from "@quorate/machine";
 import { keyspaceSpanPermissions } from "./keyspace-permissions.ts";
 import { NO_PERMISSIONS, type Permission } from "./permission.ts";
 import { roomUseOfSpan } from "./room-permissions.ts";

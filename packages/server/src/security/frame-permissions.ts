@@ -4,16 +4,8 @@ import { catalogMachine } from "@quorate/catalog";
 import { type ClientFrame, LAST_RAISE_TOPIC, LOCATE_TOPIC, locateCodecs, REVISION_QUERY } from "@quorate/client";
 import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvCodecs, NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
-import {
-  COMMIT_ADDRESS,
-  commitRequests,
-  DATE_MACHINE,
-  EFFECTS_MACHINE,
-  machineNameOf,
-  RANGES_MACHINE,
-  SESSION_MACHINE,
-  turnRequests,
-} from "@quorate/machine";
+import { COMMIT_ADDRESS, commitRequests, EFFECTS_MACHINE, RANGES_MACHINE, turnRequests } from "@quorate/keyed";
+import { DATE_MACHINE, machineNameOf, SESSION_MACHINE } from "@quorate/machine";
 import { CHECK_PASS_TOPIC, DATE_TOPIC, GROWTH_TOPIC, ISSUE_PASS_TOPIC, passRequestCodec } from "@quorate/sdk";
 import { commitPermissions, turnPermissions } from "./commit-permissions.ts";
 import {

@@ -1,6 +1,7 @@
 import { APP_MACHINE } from "@quorate/app";
 import { decodeWithMaps } from "@quorate/base";
-import { isRoomEdit, isRoomUpload, mayHaveEmptyKey, type Span } from "@quorate/machine";
+import { isRoomEdit, isRoomUpload } from "@quorate/keyed";
+import { mayHaveEmptyKey, type Span } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey, routingKeyOfRoom } from "@quorate/ranges";
 import type { RoomUse } from "./permission.ts";
 import type { Grants } from "./tokens.ts";

@@ -8,14 +8,8 @@ import {
   SNAPSHOT_DEFAULTS,
   snapshotParts,
 } from "@quorate/log";
-import {
-  ATTEMPTS_SINCE,
-  closeOffline,
-  type Composite,
-  type MachineDefinition,
-  RANGES_MACHINE,
-  type Shape,
-} from "@quorate/machine";
+import { ATTEMPTS_SINCE, closeOffline, RANGES_MACHINE } from "@quorate/keyed";
+import type { Composite, MachineDefinition, Shape } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { createEmptyGroup } from "./empty-group.ts";
 import { Rescue, type Rescued, type RescueReports } from "./rescue.ts";

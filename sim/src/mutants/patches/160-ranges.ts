@@ -2,13 +2,13 @@ import type { Mutant } from "../mutant.ts";
 import type { Patch } from "../plant.ts";
 
 const REQUESTS = "packages/machine/src/step/requests.ts";
-const STATE = "packages/machine/src/system/transactions/ranges-state.ts";
-const STEPS = "packages/machine/src/system/transactions/ranges-steps.ts";
-const STAGING = "packages/machine/src/system/transactions/staging.ts";
+const STATE = "packages/keyed/src/transactions/ranges-state.ts";
+const STEPS = "packages/keyed/src/transactions/ranges-steps.ts";
+const STAGING = "packages/keyed/src/transactions/staging.ts";
 const DRIVER = "packages/cluster/src/transactions/driver.ts";
 const FREEZE = "packages/cluster/src/transactions/freeze-groups.ts";
 const REPAIR = "packages/placement/src/ranges/plan-repair.ts";
-const ROOMS = "packages/machine/src/rooms/keyed/room-shards.ts";
+const ROOMS = "packages/keyed/src/rooms/room-shards.ts";
 
 /** With a plain `false`, the compiler would refuse the code after it as unreachable. */
 const NEVER = "(false as boolean)";
@@ -100,7 +100,7 @@ export const rangeBugs: readonly Mutant[] = [
     "position.revision",
   ]),
   bug("168", "A group calls a slice its own while it is reserved for a move.", "R1", [
-    "packages/machine/src/system/transactions/reports.ts",
+    "packages/keyed/src/transactions/reports.ts",
     "state.intents.conflicts(machine, interval, false)",
     "state.intents.conflicts(machine, interval, false).slice(0, 0)",
   ]),
@@ -138,7 +138,7 @@ export const rangeBugs: readonly Mutant[] = [
   ]),
   bug("172b", "A repair aborts all intents.", "V5", [REPAIR, "slice === null && committed.has(attempt.id)", NEVER]),
   bug("173", "Claims refuse no call.", "R6", [
-    "packages/machine/src/system/transactions/claims.ts",
+    "packages/keyed/src/transactions/claims.ts",
     "rivals.every((rival) => own !== undefined && isOlder(own, rival))",
     `!${NEVER}`,
   ]),

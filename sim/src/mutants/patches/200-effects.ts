@@ -1,7 +1,7 @@
 import type { Mutant } from "../mutant.ts";
 
 const DATES = "cluster/src/dates";
-const EFFECTS = "machine/src/system/effects";
+const EFFECTS = "keyed/src/effects";
 
 function bug(id: string, expected: string, what: string, file: string, anchor: string, replacement: string): Mutant {
   const patches = [{ file: `packages/${file}`, anchor, replacement }];
@@ -64,7 +64,7 @@ export const effectBugs: readonly Mutant[] = [
     "206",
     "Q3",
     "A transaction loses its effects.",
-    "machine/src/rooms/keyed/room-shards.ts",
+    "keyed/src/rooms/room-shards.ts",
     "if (effects.length > 0) changes.push(",
     "if (effects.length < 0) changes.push(",
   ),
@@ -80,7 +80,7 @@ export const effectBugs: readonly Mutant[] = [
     "208",
     "Q1",
     "A room that moves leaves its date behind.",
-    "machine/src/rooms/keyed/room-shards.ts",
+    "keyed/src/rooms/room-shards.ts",
     "if (dateMs !== null) date!.raiseTo(dateMs);",
     "",
   ),

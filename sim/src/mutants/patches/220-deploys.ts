@@ -57,7 +57,7 @@ export const deployBugs: readonly Mutant[] = [
     "[method, each, 0]",
   ]),
   bug("225", "deploys", ["U2", "X3"], "Rooms move to a group with an earlier deploy.", [
-    "machine/src/rooms/keyed/room-shards.ts",
+    "keyed/src/rooms/room-shards.ts",
     "code.require(codeId);",
     "code.require(Math.min(codeId, 1));",
   ]),

@@ -17,7 +17,7 @@ export const tableBugs: readonly Mutant[] = [
     "if (oldEntry !== null && row !== null) this.#setEntry(",
   ]),
   bug("271", "tables", ["U7"], "A command changes entries that an intent holds.", [
-    "machine/src/system/transactions/ranges-state.ts",
+    "keyed/src/transactions/ranges-state.ts",
     "if (this.intents.size + this.claims.size === 0) return;\n    const accesses",
     "if (this.claims.size === 0) return;\n    const accesses",
   ]),

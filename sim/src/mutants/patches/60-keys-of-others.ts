@@ -6,7 +6,7 @@ export const keysOfOthers: readonly Mutant[] = [
     what: "A group accepts commands for keys that belong to other groups.",
     patches: [
       {
-        file: "packages/machine/src/system/transactions/ranges-machine.ts",
+        file: "packages/keyed/src/transactions/ranges-machine.ts",
         anchor: "return this.#owned.some(([from, end]) => from <= position && position < end);",
         replacement: "return this.#owned.length > 0 || position < 0;",
       },
@@ -19,7 +19,7 @@ export const keysOfOthers: readonly Mutant[] = [
     what: "A keyed machine remembers only the first session of a key, and so misses the end of the others.",
     patches: [
       {
-        file: "packages/machine/src/rooms/keyed/keyed-machine.ts",
+        file: "packages/keyed/src/rooms/keyed-machine.ts",
         anchor: "!this.#logic.handlesSessionEnd(at.version) || sessions.includes(at.session);",
         replacement: "!this.#logic.handlesSessionEnd(at.version) || sessions.length > 0;",
       },

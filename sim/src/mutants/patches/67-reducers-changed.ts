@@ -6,7 +6,7 @@ export const reducersChanged: readonly Mutant[] = [
     what: "Two references to one object become two objects when a state is encoded.",
     patches: [
       {
-        file: "packages/machine/src/rooms/state/state-codec.ts",
+        file: "packages/machine/src/state/state-codec.ts",
         anchor: "    if (!this.visit(value)) return [];\n",
         replacement: "",
       },
@@ -19,7 +19,7 @@ export const reducersChanged: readonly Mutant[] = [
     what: "A timer that is still due after it has fired is turned off.",
     patches: [
       {
-        file: "packages/machine/src/rooms/reducer/timed-reducer.ts",
+        file: "packages/machine/src/reducer/timed-reducer.ts",
         anchor: "    if (!rulesOf(this.log.logVersion).repeatsLateTimers) throw this.#stalled(current, at);",
         replacement: "    if (at.revision > 0) throw this.#stalled(current, at);",
       },

@@ -1,5 +1,6 @@
 import { encodeCbor, QuorateError, showData } from "@quorate/base";
-import { type CallOptions, keyed, type ReadOptions } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import type { CallOptions, ReadOptions } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";

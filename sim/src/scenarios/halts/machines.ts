@@ -1,5 +1,6 @@
 /** Machines whose bugs can be switched on for single words and nodes. */
-import { fromReducer, keyed, type MachineDefinition, type Room, type Shape } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer, type MachineDefinition, type Room, type Shape } from "@quorate/machine";
 import { journal } from "../journal.ts";
 
 export const ALARM_MS = 200;

@@ -1,4 +1,5 @@
-import { decodeBatch, RANGES_ADDRESS, type RangesCommand, rangesCommands } from "@quorate/machine";
+import { RANGES_ADDRESS, type RangesCommand, rangesCommands } from "@quorate/keyed";
+import { decodeBatch } from "@quorate/machine";
 import type { Packet } from "../../world/traffic.ts";
 import type { TwoSites } from "../standby/two-sites.ts";
 

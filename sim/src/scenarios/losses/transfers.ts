@@ -1,6 +1,7 @@
 import type { LossReport } from "@quorate/cluster";
 import { operation } from "@quorate/kv";
-import { type CallOptions, fromReducer, type GroupWrites, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { type GroupWrites, keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { type CallOptions, fromReducer } from "@quorate/machine";
 import { hasKey } from "@quorate/ranges";
 import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

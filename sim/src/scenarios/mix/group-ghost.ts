@@ -1,12 +1,5 @@
-import {
-  type Composite,
-  decodeBatch,
-  decodeReport,
-  type Place,
-  RANGES_MACHINE,
-  rangesQueries,
-  type RangesReport,
-} from "@quorate/machine";
+import { decodeReport, type Place, RANGES_MACHINE, rangesQueries, type RangesReport } from "@quorate/keyed";
+import { type Composite, decodeBatch } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { ALL_KEYS, hasKey, MAIN_GROUP, overlaps, ROUTING_END } from "@quorate/ranges";
 import { IgnoringObserver } from "../../facts/observer.ts";

@@ -1,13 +1,6 @@
 import { GroupMachines } from "@quorate/cluster";
-import {
-  type BatchCommand,
-  type Composite,
-  type Delivery,
-  effectsCommands,
-  type Image,
-  rangesCommands,
-  readWholeImage,
-} from "@quorate/machine";
+import { type Delivery, effectsCommands, rangesCommands } from "@quorate/keyed";
+import { type BatchCommand, type Composite, type Image, readWholeImage } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { combineObservers, IgnoringObserver, type Observer } from "../../facts/observer.ts";

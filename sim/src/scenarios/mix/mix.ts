@@ -1,6 +1,7 @@
 import { catalogMachine, mapOfCatalog, rangesOf } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
-import { type MachineDefinition, RANGES_ADDRESS, rangesCommands, type Shape } from "@quorate/machine";
+import { RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
+import type { MachineDefinition, Shape } from "@quorate/machine";
 import { hasKey, hintsOfMap, KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { limitsOfPart } from "../../facts/low-limits.ts";
 import { STEPS_BY_PROTOCOL, type Step } from "../../facts/steps.ts";

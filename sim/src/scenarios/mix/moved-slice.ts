@@ -1,4 +1,5 @@
-import { type Delivery, type MachineSpan, routeOf } from "@quorate/machine";
+import type { Delivery, MachineSpan } from "@quorate/keyed";
+import { routeOf } from "@quorate/machine";
 import { hasKey, KEYSPACE_MACHINE, routingKeyOfRoom } from "@quorate/ranges";
 import type { LogInside } from "../../ghost/observed-composite.ts";
 import { findLoss, judge, listEffects, readKeys, readRooms } from "./state-view.ts";

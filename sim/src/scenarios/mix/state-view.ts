@@ -5,14 +5,14 @@
 import { sameBytes, showData } from "@quorate/base";
 import type { KeyspaceShape } from "@quorate/kv";
 import {
-  type Composite,
   decodeKeyHead,
   type Delivery,
   type EffectsAnswer,
   type EffectsQuery,
   type KeyHead,
   type PendingEffect,
-} from "@quorate/machine";
+} from "@quorate/keyed";
+import type { Composite } from "@quorate/machine";
 import { ALL_KEYS, hasKey, KEYSPACE_MACHINE, routingKeyOfRoom, type Span } from "@quorate/ranges";
 import { insideOf, type LogInside } from "../../ghost/observed-composite.ts";
 

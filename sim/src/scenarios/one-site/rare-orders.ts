@@ -1,6 +1,6 @@
 /** Orders of events that random faults seldom produce. They run after the load, when waiting is cheap. */
 import { routerOf } from "@quorate/client";
-import { RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
+import { RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
 import { PATIENT, STUCK_MS } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import { awaitRecovery } from "../recovery.ts";

@@ -1,6 +1,7 @@
 /** Rooms that hold awkward values, and the client that checks them. */
 import { type Clock, encodeCbor, showData } from "@quorate/base";
-import { fromReducer, keyed, type KeyedMachineDefinition, type KeyMemory } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { fromReducer, type KeyMemory } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

@@ -1,7 +1,7 @@
 /** Jobs that bring a new version of a machine into force. */
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { ACTIVATE_TOPIC, activationCodecs, promiseOf } from "@quorate/cluster";
-import type { KeyedOutdatedAnswer } from "@quorate/machine";
+import type { KeyedOutdatedAnswer } from "@quorate/keyed";
 import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import { codeOf, insist } from "../patience.ts";

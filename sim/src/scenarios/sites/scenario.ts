@@ -1,7 +1,8 @@
 import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { changeSiteSettings, createAskNode } from "@quorate/cluster";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { readSiteStatus, type SiteStatus } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { eventually, PATIENT, type Problem } from "../../facts/patience.ts";

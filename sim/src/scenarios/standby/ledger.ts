@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient, VirtualWorld } from "../../world/virtual-world.ts";
 

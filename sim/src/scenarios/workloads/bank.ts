@@ -1,5 +1,6 @@
 import { compare, operation } from "@quorate/kv";
-import { type CallOptions, fromReducer, keyed, type KeyedMachineDefinition, refuse } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { type CallOptions, fromReducer, refuse } from "@quorate/machine";
 import type { InvariantId } from "../../facts/catalogue.ts";
 import { PATIENT } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";

@@ -1,13 +1,6 @@
 import { type Keyspace, keyspaceCodecs, type KvEntry, operation, type OperationResult } from "@quorate/kv";
-import {
-  type CallOptions,
-  type Composite,
-  fromReducer,
-  keyed,
-  type KeyedMachineDefinition,
-  type ReadOptions,
-  refuse,
-} from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { type CallOptions, type Composite, fromReducer, type ReadOptions, refuse } from "@quorate/machine";
 import type { Atomic, Quorate, Transaction } from "@quorate/sdk";
 import { keyTarget, roomTarget, type Target } from "./workload.ts";
 

@@ -1,4 +1,5 @@
-import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import { PATIENT } from "../../facts/patience.ts";
 import { attempt, roomTarget, type WorkloadKind } from "./workload.ts";

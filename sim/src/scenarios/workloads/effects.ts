@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { callEffects } from "@quorate/cluster";
-import { type CallOptions, EFFECTS_MACHINE, effectsCommands, machineNameOf } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands } from "@quorate/keyed";
+import { type CallOptions, machineNameOf } from "@quorate/machine";
 import { JobKeys } from "@quorate/sdk";
 import { IgnoringObserver } from "../../facts/observer.ts";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";

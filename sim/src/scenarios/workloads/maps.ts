@@ -1,4 +1,5 @@
-import { type CallOptions, keyed, PersistentMap } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { type CallOptions, PersistentMap } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { InvariantId } from "../../facts/catalogue.ts";
 import { TINY_SNAPSHOT_STEPS } from "../../facts/low-limits.ts";

@@ -1,4 +1,5 @@
-import { fromReducer, keyed, type KeyedMachineDefinition, refuse, type Room } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { fromReducer, refuse, type Room } from "@quorate/machine";
 import type { InvariantId } from "../../facts/catalogue.ts";
 
 export const JOBS = "jobs";

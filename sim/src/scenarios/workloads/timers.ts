@@ -1,5 +1,6 @@
 import { operation } from "@quorate/kv";
-import { type CallOptions, fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { type CallOptions, fromReducer } from "@quorate/machine";
 import { eventually, PATIENT, type PromisedTime } from "../../facts/patience.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";

@@ -1,4 +1,5 @@
-import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { eventually, PATIENT } from "../../facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { ScenarioRun } from "../scenario.ts";

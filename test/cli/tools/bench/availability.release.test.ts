@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed } from "@quorate/machine";
+import { keyed } from "@quorate/keyed";
+import { fromReducer } from "@quorate/machine";
 import { AvailabilityMeter, countGroups, ninesOf } from "../../../../packages/cli/src/tools/bench/availability.ts";
 import { startCluster } from "../../../cluster/virtual-cluster.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { compare, keyspaceClient, KV_LIMITS, operation, tenantsClient } from "@quorate/kv";
-import { PARTS_MAX } from "@quorate/machine";
+import { PARTS_MAX } from "@quorate/keyed";
 import { fourGroups, Groups, keysOf } from "./groups.ts";
 
 const ALL = { prefix: "" };

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { operation } from "@quorate/kv";
-import { PARTICIPANT, READ_KEYS_MAX } from "@quorate/machine";
+import { READ_KEYS_MAX } from "@quorate/keyed";
+import { PARTICIPANT } from "@quorate/machine";
 import { put } from "../group.ts";
 import { fourGroups, Groups, keysOf, PREFIX } from "./groups.ts";
 

@@ -4,7 +4,7 @@ import { argument, QuorateError } from "@quorate/base";
 import { inputError, inputName, readLines } from "@quorate/io";
 import { converted, fields, flag, nullish, readJson, type Refuse, text, unknown } from "@quorate/io/json";
 import { KV_LIMITS, operation, TENANT_LENGTH_MAX } from "@quorate/kv";
-import { PARTS_MAX } from "@quorate/machine";
+import { PARTS_MAX } from "@quorate/keyed";
 import type { Quorate } from "@quorate/sdk";
 
 import { createKeys } from "./create-keys.ts";

@@ -1,11 +1,11 @@
 import { argument, QuorateError } from "@quorate/base";
+import { PARTS_MAX } from "@quorate/keyed";
 import {
   CALL_OPTIONS,
   type CallOptions,
   callOptionsOf,
   clusterReplacedError,
   PARTICIPANT,
-  PARTS_MAX,
   type ReadOptions,
 } from "@quorate/machine";
 import { covers, intersect, type Span } from "@quorate/ranges";

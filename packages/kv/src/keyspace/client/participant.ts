@@ -1,12 +1,7 @@
 /** How a keyspace takes part in `atomic` and `transact`. */
 import { argument, QuorateError } from "@quorate/base";
-import {
-  type Participant,
-  type PlannedCommand,
-  READ_KEYS_MAX,
-  type ReadCheck,
-  type TransactionScope,
-} from "@quorate/machine";
+import { READ_KEYS_MAX } from "@quorate/keyed";
+import type { Participant, PlannedCommand, ReadCheck, TransactionScope } from "@quorate/machine";
 import { type Span, spanOfKey } from "@quorate/ranges";
 import { PAGE_OPTIONS, range as rangeRule } from "../../client/argument-rules.ts";
 import { type KvEntry, toKeyRange } from "../../client/entry.ts";

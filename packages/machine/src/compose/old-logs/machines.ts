@@ -1,8 +1,8 @@
 import { type Codec, concatenate, decodeWithMaps, encodeCbor, encodeWithMaps } from "@quorate/base";
-import type { ReducerDefinition, RoomFunctions } from "../../rooms/reducer/definition.ts";
-import { fromReducer } from "../../rooms/reducer/from-reducer.ts";
-import { CallRoom } from "../../rooms/reducer/room.ts";
-import { checkRoomParameters, withOldArguments } from "../../rooms/old-logs/room-passing.ts";
+import type { ReducerDefinition, RoomFunctions } from "../../reducer/definition.ts";
+import { fromReducer } from "../../reducer/from-reducer.ts";
+import { CallRoom } from "../../reducer/room.ts";
+import { checkRoomParameters, withOldArguments } from "../../reducer/old-logs/room-passing.ts";
 import type {
   At,
   Image,

@@ -1,0 +1,257 @@
+import { hasMaps, ignoreRejection, ignoreRejectionsIn, Knob, requireSynchronous, VALUE_WEIGHT } from "@quorate/base";
+import type { Effect, LogServices } from "../contract/extensions.ts";
+import { rulesOf } from "../contract/log-rules.ts";
+import { DATE_BASE_MS, dueMsOfDate, isDate } from "../date/due-dates.ts";
+import { BACKLOG_FULL } from "../contract/routes.ts";
+import { findUnreadiness, refuse } from "../contract/refuse.ts";
+import { isReplicaFailure } from "../contract/replica-failure.ts";
+import type { At, MachineContext } from "../contract/state-machine.ts";
+import { POSTPONED_MS, type TimedState, TimedStates } from "./timed-states.ts";
+import { hasDequeued, weighBesideMaps } from "../state/map-queues.ts";
+import { type Guard, SEALED_STATES, sealedForm } from "../state/state-rules.ts";
+import { isSloppy } from "./check-definition.ts";
+import type { AnyReducerDefinition, RoomFunctions } from "./definition.ts";
+import { CallRoom } from "./room.ts";
+import { withOldArguments } from "./old-logs/room-passing.ts";
+
+/** The machines reuse one `At` for all steps, but a reducer may store it in its state. */
+function copyAt(at: At): At {
+  return { ...at };
+}
+
+/** A timer that is still due after this many firings continues in the next clock step. */
+const FIRINGS_MAX = /* @__PURE__ */ new Knob("rooms.firingsMax", 100);
+/**
+ * A timer may fire this often without moving its due time, and once more for each value of the state,
+ * which could be a deadline.
+ */
+const STALLED_FIRINGS_MIN = 1_000;
+/**
+ * The maps of a state count as this many values, because a firing for each of a million entries would stop the node.
+ * After so many firings, a timer that has taken entries out of a map continues in the next clock step.
+ */
+const MAP_FIRINGS_MAX = /* @__PURE__ */ new Knob("maps.firingsMax", 2_000);
+
+/**
+ * Runs the functions of a reducer for one log. A state that cannot be encoded is refused immediately:
+ * otherwise the next checkpoint would fail on every replica.
+ */
+export class TimedReducer<State, Command, Result, Query, Answer> extends TimedStates<State> {
+  readonly #definition: AnyReducerDefinition<State, Command, Result, Query, Answer>;
+  readonly #room: CallRoom;
+  /** Made at the first call under an old log version, because that reads the source of the functions. */
+  #oldFunctions: RoomFunctions<State, Command, Result, Query, Answer> | null = null;
+  /** The guard for the functions that return a state. Others cannot lose a change. */
+  readonly #stepGuard: Guard;
+
+  constructor(
+    definition: AnyReducerDefinition<State, Command, Result, Query, Answer>,
+    log: Pick<MachineContext, "logVersion"> & LogServices,
+    stepGuard: Guard = isSloppy(definition) ? "all" : "small",
+  ) {
+    super(log);
+    this.#definition = definition;
+    this.#room = new CallRoom(definition, log);
+    this.#stepGuard = stepGuard;
+  }
+
+  get #functions(): RoomFunctions<State, Command, Result, Query, Answer> {
+    if (rulesOf(this.log.logVersion).alwaysPassesRoom) return this.#definition;
+    return (this.#oldFunctions ??= withOldArguments(this.#definition, this.log));
+  }
+
+  /** Whether its timer can add jobs. */
+  get hasTimedEffects(): boolean {
+    return this.#definition.timer !== undefined && this.#definition.effects === true;
+  }
+
+  /** Returns whether the end of a session can change the state while `version` is in force. */
+  handlesSessionEnd(version: number): boolean {
+    const { sessionEnded, sessionEndedSince = 1 } = this.#definition;
+    return sessionEnded !== undefined && version >= sessionEndedSince;
+  }
+
+  override decodeImported(bytes: Uint8Array): State {
+    if (rulesOf(this.log.logVersion).knowsMaps) return this.decode(bytes);
+    return this.decode(bytes, () => {
+      throw new TypeError(
+        "the room has a PersistentMap, which not all nodes know. Complete the upgrade of Quorate first",
+      );
+    });
+  }
+
+  /** Returns the state of a new log or key. */
+  initialState(): State {
+    return this.rules.keep(this.#definition.initial);
+  }
+
+  initial(): TimedState<State> {
+    return this.timed(this.initialState(), this.#definition.version);
+  }
+
+  /** @param dueMs - the due time that is stored with `state`. */
+  apply(
+    state: State,
+    command: Command,
+    at: At,
+    key: string = "",
+    dueMs: number = Infinity,
+  ): readonly [TimedState<State>, Result] {
+    if (dueMs <= at.logTimeMs + POSTPONED_MS && dueMs > at.logTimeMs) this.refuseIfPostponed(state, at);
+    const rules = this.rules;
+    if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
+    const loan = rules.lend(state, this.#stepGuard);
+    const returned = this.#functions.apply(loan.state, command, copyAt(at), this.#room.begin(key, true));
+    try {
+      loan.check("apply", returned);
+      if (rules === SEALED_STATES && !Array.isArray(returned))
+        throw new TypeError(`"apply" must return an array of the next state and the result.`);
+      const [next, result] = returned;
+      const timed = this.#withEffects(this.timed(loan.keep(next), at.version));
+      if (timed.effects !== undefined && this.log.outbox!.isFull(timed.effects, false)) refuse(BACKLOG_FULL);
+      return [timed, result];
+    } catch (error) {
+      ignoreRejectionsIn(returned);
+      throw error;
+    }
+  }
+
+  /**
+   * Fires the timer until it is no longer due. The state that is returned may still be due, if the
+   * timer is far behind, or if it failed after some progress.
+   *
+   * @throws what the timer threw, or a TypeError if it makes no progress.
+   */
+  fire(state: State, at: At, key: string = ""): TimedState<State> {
+    try {
+      const fired = this.#fireWhileDue(state, at, key);
+      if (fired.effects === undefined || !this.log.outbox!.isFull(fired.effects, true)) return fired;
+    } catch (error) {
+      if (findUnreadiness(error) === null) throw error;
+    }
+    return { state, dueMs: at.logTimeMs + POSTPONED_MS };
+  }
+
+  #fireWhileDue(state: State, at: At, key: string): TimedState<State> {
+    let current = this.#fireOnce(state, at, key);
+    if (!this.isDue(current.dueMs, at)) return current;
+    if (!rulesOf(this.log.logVersion).repeatsLateTimers) throw this.#stalled(current, at);
+    let reached = this.timed(state, at.version);
+    const first = reached;
+    let stallsLeft = this.#stallsMax(state);
+    for (let firings = 1; this.isDue(current.dueMs, at); firings++) {
+      if (current.dueMs > reached.dueMs) {
+        if (firings >= FIRINGS_MAX.value) break;
+        reached = current;
+        stallsLeft = this.#stallsMax(current.state);
+      } else if (current.state === state || --stallsLeft < 0) {
+        if (hasDequeued(sealedForm(reached.state), current.state)) break;
+        // If there was progress, keep it. The next clock step then stalls at once, and reports it.
+        if (reached !== first) return reached;
+        throw this.#stalled(current, at);
+      } else if (firings % MAP_FIRINGS_MAX.value === 0 && hasDequeued(sealedForm(reached.state), current.state)) break;
+      ({ state } = current);
+      try {
+        current = this.#fireOnce(state, at, key, current.effects);
+      } catch (error) {
+        if (isReplicaFailure(error, this.log.logVersion)) throw error;
+        // Keep the earlier firings. The next clock step meets the error first, and reports it.
+        break;
+      }
+    }
+    return current;
+  }
+
+  sessionEnded(state: State, session: number, at: At, key: string = ""): TimedState<State> {
+    if (!this.handlesSessionEnd(at.version)) return this.timed(state, at.version);
+    const end = (lent: State): State =>
+      this.#functions.sessionEnded!(lent, session, copyAt(at), this.#room.begin(key, true));
+    return this.#withEffects(this.#step("sessionEnded", state, at, end));
+  }
+
+  /** Converts a state from the previous version to `version`. */
+  upgrade(state: State, version: number): TimedState<State> {
+    if (this.#definition.upgrade === undefined) return this.timed(state, version);
+    // If `upgrade` throws, all replicas stop. So it gets a copy, which it may change.
+    const next = this.#definition.upgrade(this.rules.thaw(state, this.#stepGuard), version);
+    try {
+      return this.timed(this.rules.keep(requireSynchronous("upgrade", next)), version);
+    } catch (error) {
+      ignoreRejectionsIn(next);
+      throw error;
+    }
+  }
+
+  query(state: State, query: Query, key: string = ""): Answer {
+    if (this.#definition.query === undefined) return state as unknown as Answer;
+    const loan = this.rules.lend(state, "small");
+    const answer = this.#functions.query!(loan.state, query, this.#room.begin(key, false));
+    try {
+      return loan.check("query", answer);
+    } catch (error) {
+      ignoreRejectionsIn(answer);
+      throw error;
+    }
+  }
+
+  #fireOnce(state: State, at: At, key: string, earlier?: readonly Effect[]): TimedState<State> {
+    const { timer } = this.#definition;
+    if (timer === undefined) return { state, dueMs: Infinity };
+    const fire = (lent: State): State => this.#functions.timer!.fire(lent, copyAt(at), this.#room.begin(key, true));
+    return this.#withEffects(this.#step("fire", state, at, fire), earlier);
+  }
+
+  /** Adds the effects of the call that has just returned. */
+  #withEffects(timed: TimedState<State>, earlier?: readonly Effect[]): TimedState<State> {
+    const effects = this.#room.end();
+    if (effects === null && earlier === undefined) return timed;
+    return { ...timed, effects: [...(earlier ?? []), ...(effects ?? [])] };
+  }
+
+  #stallsMax(state: State): number {
+    const sealed = sealedForm(state);
+    const forMaps = hasMaps(sealed) ? MAP_FIRINGS_MAX.value : 0;
+    return STALLED_FIRINGS_MIN + weighBesideMaps(sealed) / VALUE_WEIGHT + forMaps;
+  }
+
+  /** Without this error, the leader would propose one clock step after another for this timer. */
+  #stalled({ dueMs }: TimedState<State>, { logTimeMs }: At): TypeError {
+    const due = isDate(dueMs) ? `the date ${dueMs - DATE_BASE_MS}` : dueMs;
+    return new TypeError(
+      `The timer of "${this.#definition.name}" fired at log time ${logTimeMs}, and the new state is still due at ${due}. Return a state that is due later.`,
+    );
+  }
+
+  #step(name: string, state: State, { version }: At, call: (lent: State) => State): TimedState<State> {
+    const loan = this.rules.lend(state, this.#stepGuard);
+    const next = call(loan.state);
+    try {
+      return this.timed(loan.keep(loan.check(name, next)), version);
+    } catch (error) {
+      ignoreRejectionsIn(next);
+      throw error;
+    }
+  }
+
+  timed(state: State, version: number): TimedState<State> {
+    const { name, timer } = this.#definition;
+    if (state === undefined || timer === undefined) return { state, dueMs: Infinity };
+    const loan = this.rules.lend(state, "bytes");
+    if (timer.dueDateMs !== undefined) {
+      const dateMs = loan.check("dueDateMs", ignoreRejection(timer.dueDateMs(loan.state, { version }))) ?? Infinity;
+      if (dateMs !== Infinity && !Number.isFinite(dateMs))
+        throw new TypeError(
+          `dueDateMs of "${name}" returned ${String(dateMs)}. Return a number, or Infinity for never.`,
+        );
+      if (timer.dueMs === undefined) return { state, dueMs: dueMsOfDate(dateMs) };
+      if (dateMs !== Infinity) {
+        const other = loan.check("dueMs", ignoreRejection(timer.dueMs(loan.state, { version }))) ?? Infinity;
+        if (other === Infinity) return { state, dueMs: dueMsOfDate(dateMs) };
+        throw new TypeError(`dueMs and dueDateMs of "${name}" both returned a time. One of them must return Infinity.`);
+      }
+    }
+    const dueMs = loan.check("dueMs", ignoreRejection(timer.dueMs!(loan.state, { version }))) ?? Infinity;
+    if (dueMs === Infinity || Number.isFinite(dueMs)) return { state, dueMs };
+    throw new TypeError(`dueMs of "${name}" returned ${String(dueMs)}. Return a log time, or Infinity for never.`);
+  }
+}

@@ -1,7 +1,0 @@
-import type { KeyedPageQuery } from "@quorate/machine";
-import { POSITIONS } from "@quorate/ranges";
-
-/** Asks a log that owns all positions for the keys of its rooms. */
-export function keysQuery(limit: number, after: string = ""): KeyedPageQuery<never> {
-  return { kind: "page", positions: [[0, POSITIONS]], prefix: "", after, limit, content: "keys" };
-}
