@@ -26,13 +26,7 @@ export { checksNothing, type Schema, typed, validate } from "./definitions/schem
 export { table, type TableDefinition } from "./definitions/table.ts";
 export { appMachine, type AppMachineDefinition, appProtocol } from "./machines/app-machine.ts";
 export { TIMER_RETRY_MS } from "./machines/deployed-rooms.ts";
-export {
-  type AppAnswer,
-  type AppCall,
-  type AppQuery,
-  checkCall,
-  IDEMPOTENCY_KEY_LENGTH_MAX,
-} from "./machines/app-messages.ts";
+export { type AppAnswer, type AppCall, type AppQuery, checkCall } from "./machines/app-messages.ts";
 export {
   type AppNode,
   codeMachine,
@@ -69,7 +63,7 @@ export {
   withTimerAt,
 } from "./outcomes/outcome.ts";
 export { lockBuiltins, watchBuiltins } from "./runner/builtins.ts";
-export { describeOnce, isOnceOutcome, RESULT_ROWS, resultKeysOf, withSortedFields } from "./machines/stored-results.ts";
+export { describeOnce, isOnceOutcome, RESULT_ROWS, resultKeysOf } from "./machines/stored-results.ts";
 export { inProcessRunners } from "./runner/in-process.ts";
 export type {
   CallAnswer,

@@ -1,6 +1,9 @@
 /** Gives advice to a caller who passes an `idempotencyKey` to a write that cannot obey it. */
 import { type ArgumentRule, checkArguments, type Signature } from "./arguments.ts";
 
+/** Clients hash a longer key. */
+export const IDEMPOTENCY_KEY_LENGTH_MAX = 200;
+
 const EXPECTED = 'an object without "idempotencyKey", which this call cannot obey. ';
 const USE_TRANSACT = "Remove it, or make the change within q.transact(run, { idempotencyKey, request })";
 

@@ -166,6 +166,7 @@ export function reasonOfUnknown(machine: string): Reason | null {
 /** The words of reasons that only Quorate's own code acts on. They reach it in refusals, aborts and stored orders. */
 export const INNER_WORDS = {
   "log-ends-earlier": "the log ends before entry",
+  "no-version": "the command needs version Infinity",
   "needs-transaction": "the tenant needs a transaction",
   "rows-missing": "the data could not be read from disk in time: try again",
   reserved: "reserved at revision",

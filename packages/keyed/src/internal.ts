@@ -116,3 +116,4 @@ export type { RoomMessages, RoomsDefinition } from "./rooms/definition.ts";
 export { KeyedMachine } from "./rooms/keyed-machine.ts";
 export type { DeployedCode, RoomLogic } from "./rooms/room-logic.ts";
 export { ReducerLogic } from "./rooms/reducer-logic.ts";
+export { DEPLOYED_RESULTS, type ResultUsage, type StoredResult } from "./rooms/result-rows.ts";

@@ -14,7 +14,16 @@
  */
 export * from "./index.ts";
 export type { PositionRange } from "@quorate/ranges";
-export type { Caller, CallOptions, ReadLevel, ReadOptions, Reply, SessionLease, Settled } from "./contract/caller.ts";
+export type {
+  Caller,
+  CallOptions,
+  MachineCallOptions,
+  ReadLevel,
+  ReadOptions,
+  Reply,
+  SessionLease,
+  Settled,
+} from "./contract/caller.ts";
 export {
   checkBoolean,
   checkBytes,
@@ -63,7 +72,7 @@ export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.t
 export { ORDERED_SESSION_OFFSET, SESSION_MACHINE } from "./session/command.ts";
 export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";
 export { appliedError, settlementError } from "./contract/settlement-error.ts";
-export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./contract/versions.ts";
+export { MACHINE_NAME_LENGTH_MAX, machineNameOf, VERSION_MAX } from "./contract/versions.ts";
 export { findNote, noteActivation } from "./contract/batch.ts";
 export {
   type BatchPlace,
@@ -165,3 +174,13 @@ export { advanceFor } from "./step/clock-step.ts";
 export { decodeCommand } from "./step/command-decoding.ts";
 export { rowsOf } from "./step/prefetch.ts";
 export type { InnerCommand, Step, SystemMachine } from "./step/step.ts";
+export {
+  checksumOf,
+  type FirstCall,
+  type FirstCalls,
+  idempotentAddress,
+  isIdempotentAddress,
+  KEYS_KEPT_MS,
+  plainCommandOf,
+  withSortedFields,
+} from "./contract/idempotent-call.ts";

@@ -97,6 +97,7 @@ export {
   type MachineContext,
   type NextState,
   type ReadLevel,
+  type MachineCallOptions,
   type ReadOptions,
   type ReducerDateTimer,
   type ReducerDefinition,

@@ -14,6 +14,7 @@ import {
   type DeclaredReplies,
   type IfReplying,
   machineAddress,
+  type MachineCallOptions,
   PARTICIPANT,
   type PlannedCommand,
   READ_OPTIONS,
@@ -54,7 +55,7 @@ export interface KeyClient<State, Command, Result, Query, Answer> extends Transa
    * Applies a command exactly once and returns its result. On a QuorateError, `outcome` says
    * whether the command was applied.
    */
-  call(command: Command, options?: CallOptions): Promise<Result>;
+  call(command: Command, options?: MachineCallOptions): Promise<Result>;
   /**
    * Answers a query without writing to the log. The answer is linearizable unless `options.level`
    * says otherwise. If the machine has no `query` function, call `read()` without a query. It then

@@ -4,13 +4,18 @@ import {
   type CallOptions,
   type DeclaredReplies,
   hasImmutableStates,
+  idempotentAddress,
   type IfReplying,
   machineAddress,
+  type MachineCallOptions,
   type MachineDefinition,
   type ReadOptions,
+  type Reply,
   type Shape,
+  withSortedFields,
 } from "@quorate/machine";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
+import { encodeWithKey, explainOldLog } from "./idempotent-call.ts";
 
 /** Accepts what `fromReducer` and `keyed` return, and a hand-written definition. */
 export const DEFINITION_RULE: argument.ArgumentRule = argument.fields({
@@ -20,10 +25,6 @@ export const DEFINITION_RULE: argument.ArgumentRule = argument.fields({
 const CLIENT_ARGUMENTS = { caller: argument.fields({}), definition: DEFINITION_RULE };
 const CALL_PARAMETERS: readonly string[] = ["command", "options"];
 export const READ_PARAMETERS: readonly string[] = ["query", "options"];
-/** The advice for a machine that is not keyed, and so cannot join a transaction. */
-const REMEMBER_IDS =
-  "Send the key in the command, and let the machine remember the ids of requests in its state. " +
-  'See "Remember the ids of requests" in docs/guide/large-states.md';
 
 /**
  * The arguments of a method: a request and its options. The request is optional if its type
@@ -42,7 +43,7 @@ export interface MachineClient<S extends Shape> {
    * Applies a command exactly once and returns its result. On a QuorateError, `outcome` says
    * whether the command was applied.
    */
-  call(command: S["command"], options?: CallOptions): Promise<S["result"]>;
+  call(command: S["command"], options?: MachineCallOptions): Promise<S["result"]>;
   /**
    * Answers a query without writing to the log. Linearizable unless `options.level` says otherwise.
    * A machine made by `fromReducer` returns its whole state: `await client.read()`.
@@ -77,16 +78,30 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
   argument.checkArguments("machineClient", CLIENT_ARGUMENTS, arguments);
   const { name, codecs } = definition;
   const isKeyed = definition.positions !== undefined;
+  const callWithKey = (
+    command: S["command"],
+    address: string,
+    bytes: Uint8Array,
+    options: MachineCallOptions,
+  ): Promise<Reply> => {
+    const { idempotencyKey, ...others } = options;
+    if (idempotencyKey === null) return caller.call(address, bytes, others);
+    // The keys of any other machine that is spread over groups could not move with its data.
+    if (isKeyed && !("reducer" in definition)) refuseIdempotencyKey("call", options);
+    const sorted = withSortedFields(command);
+    const sortedBytes = sorted === command ? bytes : prepare(name, "command", () => codecs.command.encode(sorted));
+    return caller
+      .call(idempotentAddress(address), encodeWithKey(name, idempotencyKey, bytes, sortedBytes), others)
+      .catch((error: unknown) => explainOldLog(error, name));
+  };
   const client: MachineClient<S> & WatchesQueries = {
-    async call(command: S["command"], options?: CallOptions) {
+    async call(command: S["command"], options?: MachineCallOptions) {
       argument.refuseSurplus("call", CALL_PARAMETERS, arguments);
-      refuseIdempotencyKey("call", options, isKeyed ? undefined : REMEMBER_IDS);
       const bytes = prepare(name, "command", () => codecs.command.encode(command));
-      const reply = await caller.call(
-        prepare(name, "command", () => machineAddress(definition, command)),
-        bytes,
-        options,
-      );
+      const address = prepare(name, "command", () => machineAddress(definition, command));
+      const reply = await (options?.idempotencyKey === undefined
+        ? caller.call(address, bytes, options)
+        : callWithKey(command, address, bytes, options));
       return codecs.result.decode(reply.bytes);
     },
     async read(query: S["query"] = null, options: ReadOptions = {}) {

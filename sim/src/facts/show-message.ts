@@ -3,6 +3,7 @@ import {
   type BatchCommand,
   type MachineDefinition,
   machineNameOf,
+  plainCommandOf,
   SESSION_MACHINE,
   sessionCommands,
   type Settlement,
@@ -24,7 +25,7 @@ export function showMessage(
   const codec = address === SESSION_MACHINE && type === "command" ? sessionCommands : definition?.codecs[type];
   if (codec === undefined) return `${bytes.length} bytes`;
   try {
-    return showData(codec.decode(bytes));
+    return showData(codec.decode(type === "command" ? plainCommandOf(address, bytes) : bytes));
   } catch (error) {
     return `${bytes.length} bytes that do not decode (${String(error)})`;
   }

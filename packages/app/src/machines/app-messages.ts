@@ -1,13 +1,11 @@
 /** The messages of `quorate.app`. */
-import { type Check, checkInt, checkNullable, checkText, checkTuple } from "@quorate/base";
+import { type Check, checkInt, checkNullable, checkText, checkTuple, IDEMPOTENCY_KEY_LENGTH_MAX } from "@quorate/base";
 
 /** `deploy` is that of the room that has sent the call; 0 for a client. */
 export type AppCall = readonly [method: string, input: unknown, deploy: number, idempotencyKey?: string];
 /** Null reads the state. */
 export type AppQuery = readonly [query: string, input: unknown] | null;
 export type AppAnswer = { readonly value: unknown } | { readonly refusal: string };
-
-export const IDEMPOTENCY_KEY_LENGTH_MAX = 200;
 
 const checkName = checkText(Infinity);
 const anything = (value: unknown): unknown => value;

@@ -16,7 +16,7 @@ import type { AppCode } from "../runtime/contract.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkQuery } from "./app-messages.ts";
 import { type AppLog, codeOf, findCode } from "./code-machine.ts";
 import { APP_MACHINE } from "./code-messages.ts";
-import { isOverflowRow, isPinRow, type OnceOutcome, sideRowsOf } from "./stored-results.ts";
+import { type OnceOutcome, sideRowsOf } from "./stored-results.ts";
 
 /** Null is a room that is not stored. */
 export type Stored = StampedRoom | null;
@@ -45,8 +45,6 @@ export function deployedCode(log: AppLog): DeployedCode<Stored> {
     },
     noteTimer: (dateMs) => findCode(log)?.node?.onTimer(log.group!, dateMs),
     sideRowsOf,
-    isOverflowRow,
-    isPinRow,
     toExport: withoutStamp,
   };
 }

@@ -2,7 +2,7 @@ import { type Clock, QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import { ATTEMPTS_SINCE, RANGES_MACHINE } from "@quorate/keyed";
-import { type MachineDefinition, machineNameOf, type Shape } from "@quorate/machine";
+import { type MachineDefinition, machineNameOf, plainCommandOf, type Shape } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { type GroupRanges, type Segment, type SizedRange, type SurveyRequest, weightOf } from "@quorate/placement";
 import { ALL_KEYS, hasKey, intersect, IntervalMap, KEYSPACE_MACHINE, positionBound, type Span } from "@quorate/ranges";
@@ -151,7 +151,7 @@ export class RangeReporter {
     const commands: Uint8Array[] = [];
     const sample = (other: number, address: string, command: Uint8Array): void => {
       if (other === group && commands.length < SAMPLES_MAX && machineNameOf(address) === machine)
-        commands.push(command);
+        commands.push(plainCommandOf(address, command));
     };
     this.#samplers.add(sample);
     await pause(this.#clock, SAMPLE_MS);

@@ -3,6 +3,7 @@ import type { KeyedOutdatedAnswer, KeyedOutdatedQuery, StoppedTimersAnswer, Stop
 import type { KeyStates } from "./key-states.ts";
 import type { StoredKey } from "./stored-key.ts";
 import { countKeysBelow } from "./upgrade-proofs.ts";
+import { RESULT_VERSION } from "./room-first-calls.ts";
 
 /** These keep one query short, and the command that converts its keys. */
 const SCANNED_KEYS_MAX = 20_000;
@@ -13,7 +14,7 @@ export function listOutdatedKeys<State>(
   version: number,
   { after, limit }: KeyedOutdatedQuery,
 ): KeyedOutdatedAnswer {
-  const counts = [...states.versions].sort(([one], [other]) => one - other);
+  const counts = [...states.versions].filter(([each]) => each !== RESULT_VERSION).sort(([one], [other]) => one - other);
   const keys: string[] = [];
   let next = after;
   let scanned = 0;

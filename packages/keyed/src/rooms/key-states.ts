@@ -6,6 +6,7 @@ import { decodeRoomRow, roomMemoryOf } from "./room-rows.ts";
 import { SliceLoader } from "./slice-loader.ts";
 import type { StateCells } from "./state-cells.ts";
 import { type KeyFacts, type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
+import { RESULT_VERSION, withoutResultRows } from "./room-first-calls.ts";
 
 /**
  * Maximum number of timers that fire in one clock step. The others fire in later clock steps, or
@@ -44,6 +45,11 @@ export class KeyStates<State> {
     this.slice = new SliceLoader(this);
   }
 
+  /** How many of `size` are the result rows of a reducer. */
+  get resultRowCount(): number {
+    return this.versions.get(RESULT_VERSION) ?? 0;
+  }
+
   get(key: string): StoredKey<State> | undefined {
     return this.cells.get(key) ?? (this.rows.load(key) ? this.cells.get(key) : undefined);
   }
@@ -52,8 +58,12 @@ export class KeyStates<State> {
     if (!this.rows.isWhole) this.rows.prefetch(() => this.get(key));
   }
 
-  /** Yields the keys from `first` on, in order. Those that are not in memory are only for `peek` and `sizeOf`. */
+  /** Yields the rooms from `first` on, in order. Those that are not in memory are only for `peek` and `sizeOf`. */
   from(first: string): Iterable<StoredKey<State>> {
+    return this.resultRowCount === 0 ? this.#allFrom(first) : withoutResultRows((key) => this.#allFrom(key), first);
+  }
+
+  #allFrom(first: string): Iterable<StoredKey<State>> {
     const { cells, rows } = this;
     if (rows.isWhole) return cells.from(first);
     return rows.merge(cells.from(first), { from: first, end: "" }, false, (key, row) =>

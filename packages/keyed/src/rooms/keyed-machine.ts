@@ -13,7 +13,7 @@
  * Invariants:
  * - A command that throws has changed nothing. A timer that throws in one room does not hold up the other rooms.
  * - No timer, and no end of a session, changes the state of a room that a transaction or a move has reserved.
- * - No stored state is of a newer version than the one in force.
+ * - No room is stored in a newer version than the one in force.
  * - A room is stored only once it is imported, or a command has changed its initial state.
  */
 import { cbor, checkBytes, checkList, checkTuple, sameBytes } from "@quorate/base";
@@ -24,6 +24,7 @@ import {
   countSealedValues,
   DATE_BASE_MS,
   type EnterKey,
+  type FirstCalls,
   type Image,
   isDate,
   isReplicaFailure,
@@ -77,6 +78,8 @@ import {
   type UpgradeProof,
   type Upgrader,
 } from "./upgrade-proofs.ts";
+import { DEPLOYED_RESULTS, REDUCER_RESULTS, type ResultRows } from "./result-rows.ts";
+import { RESULT_VERSION, RoomFirstCalls } from "./room-first-calls.ts";
 
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
@@ -101,6 +104,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   FullKeyedShape<State, Command, Result, Query, Answer>
 > {
   readonly leaderView: LeaderView<State>;
+  /** Null for deployed rooms, whose calls have their key inside. */
+  readonly firstCalls: FirstCalls | null;
   readonly #kind: RoomKind<State, Command, Result, Query, Answer>;
   readonly #context: MachineContext & LogServices;
   readonly #group: number;
@@ -142,7 +147,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       () => this.#reservedTest(),
       (key) => this.#timerYields(key),
     );
-    parts.states.byPosition.isUnlisted = (key) => this.#logic.code?.isOverflowRow(key) === true;
+    parts.states.byPosition.isUnlisted = (key) => this.#resultRows.isOverflowRow(key);
+    this.firstCalls = this.#logic.code === null ? new RoomFirstCalls(parts.states) : null;
     parts.states.onDate = (dueMs) => this.#logic.code?.noteTimer(dueMs - DATE_BASE_MS);
     const peek = (stored: StoredKey<State>): Soon<State> => this.#present(this.#peek(stored), stored.key);
     this.#feed = new RoomFeed({ ...parts, name: parts.kind.name, peek });
@@ -172,6 +178,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     if (next.sideRows !== undefined) this.#storeSideRows(next.sideRows, at);
     this.#unsend = this.#logic.send(next, at);
     return result;
+  }
+
+  get #resultRows(): ResultRows {
+    return this.#logic.code === null ? REDUCER_RESULTS : DEPLOYED_RESULTS;
   }
 
   /** They bypass the feed, whose history of deletions they would fill. */
@@ -281,6 +291,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       machine: this.#kind.name,
       log: this.#context,
       code: this.#logic.code,
+      resultRows: this.#resultRows,
       stateOf: (stored) => this.#stateOf(stored, this.#read(stored)),
       apply: (state, command, ...rest) => this.#logic.apply(state, command as Command, ...rest),
       proofs: () => neededProofs(this.#proofs, this.#states),
@@ -618,8 +629,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   /** Fires the timer of `key`, which is due. */
   #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
-    if (this.#logic.isSideRow?.(key) === true) return this.#states.set(key, this.#states.get(key), undefined, false);
-    const before = this.#states.read(this.#states.get(key)!);
+    const due = this.#states.get(key)!;
+    if (due.version === RESULT_VERSION || this.#logic.isSideRow?.(key) === true)
+      return this.#states.set(key, due, undefined, false);
+    const before = this.#states.read(due);
     const { timers } = this.#logic;
     if (timers === null) {
       // A timer that was postponed gets its date back, at which the leader finds it.

@@ -44,10 +44,6 @@ export interface DeployedCode<State> {
   noteTimer(dateMs: number): void;
   /** Returns the keys of the side rows that a command reads. The command is not checked yet. */
   sideRowsOf(command: unknown): readonly string[];
-  /** Whether moves leave this side row out. Its position has a pin row for as long as it exists. */
-  isOverflowRow(key: string): boolean;
-  /** Whether this side row keeps its position from moving. */
-  isPinRow(key: string): boolean;
   /** Returns a state without what only the logs of this cluster may know. */
   toExport(state: State): State;
 }

@@ -1,5 +1,6 @@
 import type { FullKeyedShape } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
+import { withoutResultRows } from "./room-first-calls.ts";
 
 type AnyShape = FullKeyedShape<unknown, unknown, unknown, unknown, unknown>;
 export type RankingQuery = Extract<AnyShape["query"], { kind: "ranking" }>;
@@ -38,10 +39,16 @@ export class RoomRanking {
     const changes = new Map<string, number>();
     for (const [at, key] of this.#samples) if (at > from) changes.set(key, (changes.get(key) ?? 0) + weight);
     const sizes: [string, number][] = [];
-    for (const stored of states.cells.from(`${after}\0`))
+    for (const stored of withoutResultRows((first) => states.cells.from(first), `${after}\0`))
       if (sizes.push([stored.key, states.cells.sizeOf(stored)]) === SCANNED_KEYS_MAX) break;
     const next = sizes.length === SCANNED_KEYS_MAX ? sizes.at(-1)![0] : "";
-    return { kind: "ranking", rooms: states.size, busiest: highest(changes), largest: highest(sizes), next };
+    return {
+      kind: "ranking",
+      rooms: states.size - states.resultRowCount,
+      busiest: highest(changes),
+      largest: highest(sizes),
+      next,
+    };
   }
 }
 

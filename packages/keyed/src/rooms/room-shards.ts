@@ -46,6 +46,7 @@ import { roomsOfCommand } from "./room-edits.ts";
 import { atInRoom, checkClockOffset, checkEnded, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
 import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
+import type { ResultRows } from "./result-rows.ts";
 
 /** The rough memory of a room besides its key and state. */
 const ROOM_BYTES = 200;
@@ -87,6 +88,7 @@ export interface Rooms<State> {
   readonly machine: string;
   readonly log: LogServices;
   readonly code: DeployedCode<State> | null;
+  readonly resultRows: ResultRows;
   /** Returns the state in the version in force; the initial one for undefined. */
   stateOf(stored: StoredKey<State> | undefined): State;
   apply(state: State, command: unknown, at: At, key: string, dueMs?: number): readonly [TimedState<State>, unknown];
@@ -295,7 +297,7 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
   }
 
   findPinned(span: Span): Span | null {
-    if (this.#states.pinned.size === 0 && this.#rooms.code === null) return null;
+    if (this.#states.pinned.size === 0 && this.#rooms.code === null && this.#states.resultRowCount === 0) return null;
     for (const [place, rooms] of this.#positions(span))
       if (rooms.some(({ sessions }) => sessions.length > 0) || this.#hasPinRow(rooms)) return place;
     return null;
@@ -354,8 +356,7 @@ export class RoomShards<State> implements Shardable<Shape>, Preparing<Shape> {
   }
 
   #hasPinRow(rooms: readonly StoredKey<State>[]): boolean {
-    const { code } = this.#rooms;
-    return code !== null && rooms.some(({ key }) => code.isPinRow(key));
+    return rooms.some(({ key }) => this.#rooms.resultRows.isPinRow(key));
   }
 
   #list(span: Span): StoredKey<State>[] {

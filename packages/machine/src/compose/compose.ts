@@ -50,6 +50,8 @@ import type { ImportTarget } from "../contract/import-target.ts";
 import { mayHaveEmptyKey } from "../contract/import-target.ts";
 import { traceItems, traceWork } from "../contract/traced-work.ts";
 import { machineNameOf } from "../contract/versions.ts";
+import { isIdempotentAddress, plainCommandOf } from "../contract/idempotent-call.ts";
+import { isKnownCall } from "../step/idempotency.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
@@ -240,6 +242,8 @@ class ComposedMachine implements Composite {
 
   needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean {
     const active = this.#activeMachines.find(machineNameOf(machine));
+    if (active !== undefined && isIdempotentAddress(machine))
+      return !isKnownCall(active, command, this.logTimeMs) && !this.freesSpace(request, machine, command);
     if (active === undefined || active.definition.ignoresFullMemory === true) return false;
     try {
       const decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
@@ -271,7 +275,7 @@ class ComposedMachine implements Composite {
     const active = this.#activeMachines.find(machineNameOf(machine));
     if (active?.machine[question] === undefined) return false;
     try {
-      const decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
+      const decoded = decodeCommand(active, plainCommandOf(machine, command), this.#activeMachines.logVersion);
       const at = { ...this.#step.at(active, request.session), revision: this.revision + 1 };
       return (
         !("reason" in decoded) && traceTrial(active, () => active.machine[question]?.(decoded.command, at)) === true
@@ -297,7 +301,8 @@ class ComposedMachine implements Composite {
   }
 
   weighReducers(): number {
-    return this.#activeMachines.all.reduce((sum, { machine }) => sum + (machine.weightInBytes ?? 0), 0);
+    const { all, firstCalls } = this.#activeMachines;
+    return all.reduce((sum, { machine }) => sum + (machine.weightInBytes ?? 0), firstCalls.bytes);
   }
 
   listHistories(): readonly MachineHistory[] {
@@ -318,7 +323,7 @@ class ComposedMachine implements Composite {
   }
 
   dueMs(): number {
-    let dueMs = this.#table.dueMs();
+    let dueMs = Math.min(this.#table.dueMs(), this.#activeMachines.firstCalls.dueMs());
     for (const { definition, machine } of this.#activeMachines.all) {
       try {
         dueMs = Math.min(dueMs, ignoreRejection(machine.dueMs?.() ?? Infinity));
@@ -352,8 +357,8 @@ class ComposedMachine implements Composite {
         sums: this.#rows.freezeSums(active),
       }));
     if (!all) return machines;
-    const { versions, timeline, locksFromMs } = this.#activeMachines;
-    const sessions = { table: this.#table, versions, all: [], timeline, locksFromMs };
+    const { versions, timeline, locksFromMs, firstCalls } = this.#activeMachines;
+    const sessions = { table: this.#table, versions, all: [], timeline, locksFromMs, firstCalls };
     const image = compositeImage(this, sessions, this.#noteImageFault);
     return [...machines, { name: SESSION_MACHINE, image, parts: null }];
   }
@@ -373,7 +378,7 @@ class ComposedMachine implements Composite {
     return decodeBatch(batch).commands.map(({ machine: address, command }) => {
       const machine = machineNameOf(address);
       const active = this.#activeMachines.find(machine);
-      return { machine, key: active === undefined ? "" : keyOfEncoded(active, command) };
+      return { machine, key: active === undefined ? "" : keyOfEncoded(active, plainCommandOf(address, command)) };
     });
   }
 

@@ -36,6 +36,7 @@ import { encodeRowRecords, RowRecordReader } from "./row-records.ts";
  *
  * - the head
  * - for each session, by ascending id: the session, then its settlements by ascending number
+ * - for each generation of idempotency keys: see `session/first-calls.ts`
  * - for each machine: the chunks of its image, then an empty record
  * - for each table whose rows are apart from these images: see `row-records.ts`
  *
@@ -47,6 +48,8 @@ import { encodeRowRecords, RowRecordReader } from "./row-records.ts";
 const IMAGE_FORMAT = 1;
 /** The format of a log that has seen a failover, or has lost all its entries. Its head has three more items. */
 const FORMAT_WITH_TIMELINE = 2;
+/** The format of a log with a `FirstCallTable` that is not empty. Its head also has the number of generations. */
+const FORMAT_WITH_KEYS = 3;
 /**
  * Size of the chunks in which the images of the machines are read. Each chunk becomes one record.
  * So the size must be constant, or equal states would not give equal bytes.
@@ -77,6 +80,7 @@ type HeadItems = readonly [
 ];
 type Head = readonly [format: number, ...HeadItems];
 type TimelineHead = readonly [...Head, timeline: number, locksFromMs: number, hasLostAll: boolean];
+type FullHead = readonly [...TimelineHead, generationCount: number];
 const headChecks = [
   checkNatural,
   checkTimeMs,
@@ -86,29 +90,43 @@ const headChecks = [
   checkList(checkTuple(checkText(MACHINE_NAME_LENGTH_MAX), checkInt(1, VERSION_MAX)), MACHINES_MAX),
 ] as const;
 const headCodec: Codec<Head> = tupleCodec(checkTuple(checkOneOf(IMAGE_FORMAT), ...headChecks));
+const timelineChecks = [...headChecks, checkNatural, checkTimeMs, checkBoolean] as const;
 const timelineHeadCodec: Codec<TimelineHead> = tupleCodec(
-  checkTuple(checkOneOf(FORMAT_WITH_TIMELINE), ...headChecks, checkNatural, checkTimeMs, checkBoolean),
+  checkTuple(checkOneOf(FORMAT_WITH_TIMELINE), ...timelineChecks),
+);
+const fullHeadCodec: Codec<FullHead> = tupleCodec(
+  checkTuple(checkOneOf(FORMAT_WITH_KEYS), ...timelineChecks, checkNatural),
 );
 
 /** Decodes the head, which is the first record of every image. */
-function decodeHead(bytes: Uint8Array): TimelineHead {
-  if (readFormat(bytes) === FORMAT_WITH_TIMELINE) return decodeRecord(timelineHeadCodec, bytes);
-  return [...decodeRecord(headCodec, bytes), 0, 0, false];
+function decodeHead(bytes: Uint8Array): FullHead {
+  const format = readFormat(bytes);
+  if (format === FORMAT_WITH_KEYS) return decodeRecord(fullHeadCodec, bytes);
+  if (format === FORMAT_WITH_TIMELINE) return [...decodeRecord(timelineHeadCodec, bytes), 0];
+  return [...decodeRecord(headCodec, bytes), 0, 0, false, 0];
 }
 
 /** Returns the head for a restored cluster, which begins with `revision` and in timeline 0. */
 export function restoredHeadRecord(bytes: Uint8Array, revision: number): Uint8Array {
-  const [, , logTimeMs, digest, limits, sessionCount, machines, , , hasLostAll] = decodeHead(bytes);
-  return encodeHead([revision, logTimeMs, digest, limits, sessionCount, machines], 0, 0, hasLostAll);
+  const [, , logTimeMs, digest, limits, sessionCount, machines, , , hasLostAll, generationCount] = decodeHead(bytes);
+  return encodeHead([revision, logTimeMs, digest, limits, sessionCount, machines], 0, 0, hasLostAll, generationCount);
 }
 
 /** Returns the head of a log that has not begun, with the session limits of another one. */
 export function emptyHeadRecord(other: Uint8Array, hasLostAll: boolean): Uint8Array {
   const [, , , , limits] = decodeHead(other);
-  return encodeHead([0, 0, 0, limits, 0, []], 0, 0, hasLostAll);
+  return encodeHead([0, 0, 0, limits, 0, []], 0, 0, hasLostAll, 0);
 }
 
-function encodeHead(items: HeadItems, timeline: number, locksFromMs: number, hasLostAll: boolean): Uint8Array {
+function encodeHead(
+  items: HeadItems,
+  timeline: number,
+  locksFromMs: number,
+  hasLostAll: boolean,
+  generationCount: number,
+): Uint8Array {
+  if (generationCount > 0)
+    return fullHeadCodec.encode([FORMAT_WITH_KEYS, ...items, timeline, locksFromMs, hasLostAll, generationCount]);
   return timeline === 0 && !hasLostAll
     ? headCodec.encode([IMAGE_FORMAT, ...items])
     : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs, hasLostAll]);
@@ -124,9 +142,10 @@ export function outlineRecords(records: readonly Uint8Array[]): {
   readonly places: ReadonlyMap<string, { readonly from: number; readonly end: number }>;
   readonly rowsFrom: number;
 } {
-  const [, , , , , sessionCount, machines] = decodeHead(records[0]!);
+  const [, , , , , sessionCount, machines, , , , generationCount] = decodeHead(records[0]!);
   let count = 1;
   for (let left = sessionCount; left > 0; left--) count += 1 + decodeRecord(sessionCodec, records[count]!)[6];
+  for (let left = generationCount; left > 0; count++) if (records[count]!.length === 0) left--;
   const places = new Map<string, { from: number; end: number }>();
   for (const [name] of machines.filter(([each]) => each !== SESSION_MACHINE)) {
     const from = count;
@@ -174,19 +193,20 @@ const settlementCodec: Codec<SettlementTuple> = tupleCodec(
 export function compositeImage(
   position: LogPosition,
   machines: Pick<ActiveMachines, "table" | "versions" | "all"> &
-    Partial<Pick<ActiveMachines, "timeline" | "locksFromMs" | "hasLostAll">>,
+    Partial<Pick<ActiveMachines, "timeline" | "locksFromMs" | "hasLostAll" | "firstCalls">>,
   onFault: (machine: string, error: unknown) => void,
   rowTables: readonly RowTable[] = [],
 ): Image {
   const { revision, logTimeMs, digest } = position;
-  const { table, versions, all, timeline = 0, locksFromMs = 0, hasLostAll = false } = machines;
+  const { table, versions, all, timeline = 0, locksFromMs = 0, hasLostAll = false, firstCalls } = machines;
   const sessions = table.freeze();
   const images = all.map((active) => createFaultReportingImage(active, onFault));
   const items = [revision, logTimeMs, digest, limitsList(table.limits), sessions.length, [...versions]] as const;
-  const headRecord = encodeHead(items, timeline, locksFromMs, hasLostAll);
+  const headRecord = encodeHead(items, timeline, locksFromMs, hasLostAll, firstCalls?.generationCount ?? 0);
+  const generations = firstCalls?.freeze() ?? [];
   const tables = rowTables.map((each) => ({ name: each.name, ...each.freezeAll() }));
   function* encodeAll(): Generator<Uint8Array, void> {
-    yield* encodeRecords(headRecord, sessions, images);
+    yield* encodeRecords(headRecord, sessions, generations, images);
     for (const { name, rows } of tables) yield* encodeRowRecords(name, rows);
   }
   return recordImage(encodeAll(), () => {
@@ -233,6 +253,7 @@ export function createFaultReportingImage(
 function* encodeRecords(
   headRecord: Uint8Array,
   sessions: readonly Session[],
+  generations: Iterable<Uint8Array>,
   images: readonly Image[],
 ): Generator<Uint8Array, void> {
   yield headRecord;
@@ -243,6 +264,7 @@ function* encodeRecords(
       yield settlementCodec.encode([number, error, bytes, revision, logTimeMs]);
     }
   }
+  yield* generations;
   const chunkBytes = MACHINE_CHUNK_BYTES.value;
   for (const image of images) {
     for (let chunk = image.next(chunkBytes); chunk !== null; chunk = image.next(chunkBytes)) {
@@ -289,6 +311,7 @@ class ImageReader {
   #position: LogPosition | null = null;
   #sessionsLeft = 0;
   #settlementsLeft = 0;
+  #generationsLeft = 0;
   #session: Session | null = null;
   #lastSessionId = 0;
   #lastRequestNumber = 0;
@@ -305,20 +328,20 @@ class ImageReader {
     if (this.#position === null) this.#readHead(bytes);
     else if (this.#settlementsLeft > 0) this.#readSettlement(bytes);
     else if (this.#sessionsLeft > 0) this.#readSession(bytes);
+    else if (this.#generationsLeft > 0) this.#readFirstCalls(bytes);
     else this.#readMachine(bytes);
   }
 
   end(): LogPosition {
-    if (this.#position === null || this.#sessionsLeft > 0 || this.#settlementsLeft > 0 || this.#sections.length > 0) {
-      throw corruptImage("it is incomplete");
-    }
+    const partsLeft = this.#sessionsLeft + this.#settlementsLeft + this.#generationsLeft + this.#sections.length;
+    if (this.#position === null || partsLeft > 0) throw corruptImage("it is incomplete");
     if (this.rows.isWithinTable) throw corruptImage("it ends among its rows");
     return this.#position;
   }
 
   #readHead(bytes: Uint8Array): void {
-    const [, revision, logTimeMs, digest, limits, sessionCount, machines, ...failover] = decodeHead(bytes);
-    [this.#machines.timeline, this.#machines.locksFromMs, this.#machines.hasLostAll] = failover;
+    const [, revision, logTimeMs, digest, limits, sessionCount, machines, ...rest] = decodeHead(bytes);
+    [this.#machines.timeline, this.#machines.locksFromMs, this.#machines.hasLostAll, this.#generationsLeft] = rest;
     // The first release had no machine "session", and no limit for the size of one result.
     const isOldLog = machines.length > 0 && machines.every(([name]) => name !== SESSION_MACHINE);
     const isOldFormat = isOldLog && limits.length === LIMIT_NAMES.length - 1;
@@ -358,6 +381,14 @@ class ImageReader {
     this.#settlementsLeft--;
   }
 
+  #readFirstCalls(bytes: Uint8Array): void {
+    try {
+      if (this.#machines.firstCalls.readRecord(bytes)) this.#generationsLeft--;
+    } catch (cause) {
+      throw cause instanceof TypeError ? corruptImage("its idempotency keys cannot be decoded", cause) : cause;
+    }
+  }
+
   #readMachine(bytes: Uint8Array): void {
     const section = this.#sections[0];
     if (section === undefined) return this.rows.read(bytes);
@@ -380,12 +411,12 @@ function readFormat(bytes: Uint8Array): unknown {
     throw corruptImage("its head cannot be decoded", cause);
   }
   const format: unknown = Array.isArray(value) ? value[0] : undefined;
-  if (typeof format === "number" && format > FORMAT_WITH_TIMELINE) {
+  if (typeof format === "number" && format > FORMAT_WITH_KEYS) {
     throw new QuorateError(
       "LOG_NEWER",
       "not-applied",
-      `Restoring an image: it is of format ${format}, this node knows formats up to ${FORMAT_WITH_TIMELINE}. Start the newer program.`,
-      { format, formatMax: FORMAT_WITH_TIMELINE },
+      `Restoring an image: it is of format ${format}, this node knows formats up to ${FORMAT_WITH_KEYS}. Start the newer program.`,
+      { format, formatMax: FORMAT_WITH_KEYS },
     );
   }
   return format;

@@ -45,6 +45,16 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
+/** Options of a call to your own machine. */
+export interface MachineCallOptions extends CallOptions {
+  /**
+   * Not empty, of any length. For 24 hours, a call to this machine, or to this room of a keyed one, with the same key
+   * changes nothing, and ends as the first one did: with its result, its refusal or its fault. With another command, it
+   * is refused.
+   */
+  readonly idempotencyKey?: string | null | undefined;
+}
+
 /** Options of a read. */
 export interface ReadOptions extends CallOptions {
   /** How fresh the result must be. The default is `linearizable`. */

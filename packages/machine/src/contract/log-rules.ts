@@ -75,6 +75,8 @@ const LOG_RULES = {
   refusesInexactJobs: { since: 11 },
   /** All nodes can issue passes, so the workers of actors demand them (actor rule 9). Only the main group's version counts. */
   actorsNeedPasses: { since: 11 },
+  /** A call to a machine may have an idempotency key (rule 70). */
+  takesIdempotencyKeys: { since: 11 },
   /** Keyspaces refuse a record with more than `VALUES_MAX` values, before they decode it. */
   limitsRecordValues: { since: 11 },
 } as const;

@@ -13,6 +13,7 @@ import {
 /** A machine's file may import another copy of this package, so a class cannot identify refusals. */
 const REASON = Symbol.for("quorate.refusal");
 const LACK = Symbol.for("quorate.not-ready");
+const PASSING = Symbol.for("quorate.passing-refusal");
 const REASON_LENGTH_MAX = 1_000;
 
 /**
@@ -39,6 +40,16 @@ export function refuse(reason: string): never {
 /** Returns the reason if `refuse` has thrown `thrown`; otherwise null. */
 export function findRefusal(thrown: unknown): string | null {
   return findMarked(thrown, REASON);
+}
+
+/** Refuses a command because of a state of the log that will pass. Its idempotency key stays unused. */
+export function refuseForNow(reason: string): never {
+  throw Object.assign(new Error(`refused: ${reason}`), { [REASON]: reason, [PASSING]: reason });
+}
+
+/** Returns the reason if `refuseForNow` has thrown `thrown`; otherwise null. */
+export function findPassingRefusal(thrown: unknown): string | null {
+  return findMarked(thrown, PASSING);
 }
 
 /** Ends a call of a reducer because its log lacks what it needs, but will get it. A timer then fires again later. */

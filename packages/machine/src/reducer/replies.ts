@@ -1,4 +1,4 @@
-import type { CallOptions, ReadOptions } from "../contract/caller.ts";
+import type { MachineCallOptions, ReadOptions } from "../contract/caller.ts";
 
 /**
  * Declares the reply to one kind of command or query, so that clients need no casts. It exists only for the compiler.
@@ -37,6 +37,9 @@ export type IfReplying<Messages, Then> = [Replying<Messages>] extends [never] ? 
  * mock of an overloaded method gets no types for its parameters.
  */
 export interface DeclaredReplies<Command, Result, Query, Answer> {
-  call<Sent extends Replying<Command>>(command: Sent, options?: CallOptions): Promise<ReplyTo<Command, Sent, Result>>;
+  call<Sent extends Replying<Command>>(
+    command: Sent,
+    options?: MachineCallOptions,
+  ): Promise<ReplyTo<Command, Sent, Result>>;
   read<Sent extends Replying<Query>>(query: Sent, options?: ReadOptions): Promise<ReplyTo<Query, Sent, Answer>>;
 }

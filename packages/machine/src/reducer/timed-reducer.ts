@@ -3,7 +3,7 @@ import type { Effect, LogServices } from "../contract/extensions.ts";
 import { rulesOf } from "../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, isDate } from "../date/due-dates.ts";
 import { BACKLOG_FULL } from "../contract/routes.ts";
-import { findUnreadiness, refuse } from "../contract/refuse.ts";
+import { findUnreadiness, refuseForNow } from "../contract/refuse.ts";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { At, MachineContext } from "../contract/state-machine.ts";
 import { POSTPONED_MS, type TimedState, TimedStates } from "./timed-states.ts";
@@ -108,7 +108,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
         throw new TypeError(`"apply" must return an array of the next state and the result.`);
       const [next, result] = returned;
       const timed = this.#withEffects(this.timed(loan.keep(next), at.version));
-      if (timed.effects !== undefined && this.log.outbox!.isFull(timed.effects, false)) refuse(BACKLOG_FULL);
+      if (timed.effects !== undefined && this.log.outbox!.isFull(timed.effects, false)) refuseForNow(BACKLOG_FULL);
       return [timed, result];
     } catch (error) {
       ignoreRejectionsIn(returned);

@@ -2,7 +2,7 @@ import { checkNullable, checkNumber, type ReviveMap } from "@quorate/base";
 import { keyAtPosition, positionOf } from "@quorate/ranges";
 import type { Effect, LogServices } from "../contract/extensions.ts";
 import { rulesOf } from "../contract/log-rules.ts";
-import { refuse } from "../contract/refuse.ts";
+import { refuseForNow } from "../contract/refuse.ts";
 import type { At } from "../contract/shape.ts";
 import type { MachineContext } from "../contract/state-machine.ts";
 import { DATE_BASE_MS, inLogTime, isDate } from "../date/due-dates.ts";
@@ -109,6 +109,6 @@ export abstract class TimedStates<State> {
   protected refuseIfPostponed(state: State, at: At): void {
     const { date, outbox } = this.log;
     if ((!date && !outbox) || outbox?.isDelivering === true) return;
-    if (this.isDue(this.timed(state, at.version).dueMs, at)) refuse(TIMER_POSTPONED);
+    if (this.isDue(this.timed(state, at.version).dueMs, at)) refuseForNow(TIMER_POSTPONED);
   }
 }

@@ -1,13 +1,14 @@
 import { refuseAsync } from "@quorate/base";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { SupportedMachine } from "../contract/composite.ts";
-import type {
-  EffectOutbox,
-  ExtendedDefinition,
-  LogDate,
-  LogRanges,
-  LogServices,
-  Replay,
+import {
+  type EffectOutbox,
+  type ExtendedDefinition,
+  hasImmutableStates,
+  type LogDate,
+  type LogRanges,
+  type LogServices,
+  type Replay,
 } from "../contract/extensions.ts";
 import { type LogRules, rulesOf } from "../contract/log-rules.ts";
 import type { CallTracer } from "../contract/machine-calls.ts";
@@ -28,6 +29,8 @@ import type {
   StateMachine,
 } from "../contract/state-machine.ts";
 import { supportedBy, versionError } from "../contract/versions.ts";
+import type { FirstCalls } from "../contract/idempotent-call.ts";
+import { FirstCallTable } from "../session/first-calls.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const MACHINE_METHODS = [
@@ -54,6 +57,8 @@ interface ExtendedMachine extends StateMachine<Shape> {
   restartTimer?(version: number): void;
   /** The rough size of a state that has no rows, without its history. */
   readonly weightInBytes?: number;
+  /** Rooms keep these themselves, so that they move with them. */
+  readonly firstCalls?: FirstCalls | null;
 }
 
 /** A state machine that is part of a log. */
@@ -62,6 +67,8 @@ export interface ActiveMachine {
   readonly machine: ExtendedMachine;
   readonly isSystem: boolean;
   readonly shardable: Shardable<Shape> | null;
+  /** Null if its commands take no idempotency key. */
+  readonly firstCalls: FirstCalls | null;
   readonly tracer?: CallTracer | null;
   /** The version in force. Only `ActiveMachines` changes it. */
   version: number;
@@ -87,6 +94,7 @@ export class ActiveMachines implements MachineContext, LogServices {
   /** The tables whose rows are apart from the images of their machines, in the order of `all`. */
   readonly rowTables: RowTable[] = [];
   readonly table: SessionTable;
+  readonly firstCalls: FirstCallTable = new FirstCallTable();
   readonly group: number;
   readonly resultBytesMax: number;
   ranges: LogRanges | null = null;
@@ -240,6 +248,7 @@ export class ActiveMachines implements MachineContext, LogServices {
       tracer: this.tracer,
       version,
       shardable: definition.sharding?.shardable(machine) ?? null,
+      firstCalls: isSystem ? null : this.#firstCallsOf(definition, machine),
     };
     this.all.push(active);
     this.#byName.set(definition.name, active);
@@ -248,6 +257,12 @@ export class ActiveMachines implements MachineContext, LogServices {
     if (definition.positionOwner !== undefined) this.#positionOwner = definition.positionOwner(machine);
     if (isSystem) machine.joinLog?.(this);
     this.#setRowsApart();
+  }
+
+  #firstCallsOf(definition: MachineDefinition<Shape>, machine: ExtendedMachine): FirstCalls | null {
+    if (definition.positions === undefined && definition.sharding === undefined)
+      return this.firstCalls.of(definition.name);
+    return hasImmutableStates(definition) ? (machine.firstCalls ?? null) : null;
   }
 
   #setRowsApart(): void {

@@ -9,21 +9,31 @@ import { machineVersionOf } from "../contract/versions.ts";
 import type { ActiveMachine } from "./active-machines.ts";
 import { beginCommand, callMachine, type Verdict } from "./call.ts";
 import { advanceFor } from "./clock-step.ts";
-import { type DecodedCommand, keyOfEncoded } from "./command-decoding.ts";
+import { type DecodedCommand, keyOf, keyOfEncoded } from "./command-decoding.ts";
 import type { Step, SystemMachine } from "./step.ts";
+import type { IdempotentCall } from "../contract/idempotent-call.ts";
+import { findRepeat, remember } from "./idempotency.ts";
 
-/** @param session - the one that the machine sees. It is 0 for an effect. */
+/**
+ * @param session - the one that the machine sees. It is 0 for an effect.
+ * @param call - what has carried `command`, if it has an idempotency key.
+ */
 export function applyCommand(
   step: Step,
   active: ActiveMachine,
   request: RequestId,
   command: Uint8Array,
   session: number = request.session,
+  call: IdempotentCall | null = null,
 ): Settlement {
   const { definition } = active;
   const decoded = beginCommand(step, active, request, command);
   if (decoded === null)
     return step.settleSkipped({ ...step.calls.current, key: keyOfEncoded(active, command) }, request);
+  const room =
+    call === null ? "" : "reason" in decoded ? keyOfEncoded(active, command) : keyOf(active, decoded.command);
+  const repeat = call === null ? null : findRepeat(step, active, room, call);
+  if (repeat !== null) return repeat;
   if ("reason" in decoded) return { ...step.refused("BAD_COMMAND", NOT_UNDERSTOOD), ...decoded };
   if (request.session === 0 && definition.needsNoSession?.(decoded.command) === false)
     return step.refused("BAD_COMMAND");
@@ -38,7 +48,9 @@ export function applyCommand(
   const { position, machines } = step;
   position.revision = Math.max(position.revision + 1, definition.revisionMinOf?.(decoded.command) ?? 0);
   const ending = callMachine(step, active, request, decoded.command, session, machines.resultBytesMax);
-  return "kind" in ending ? settle(step, active, request, ending) : step.applied(ending);
+  const settlement = "kind" in ending ? settle(step, active, request, ending) : step.applied(ending);
+  if (call !== null) remember(step, active, room, call, ending, settlement);
+  return settlement;
 }
 
 export function refuseVersion(step: Step, { definition, version }: ActiveMachine, address: string): Settlement {
@@ -79,6 +91,8 @@ function settle(step: Step, active: ActiveMachine, request: RequestId, verdict: 
     case "reserved":
       return step.refused("OVERLOADED", RESERVED_WORDS);
     case "refused":
+      return step.refused("REFUSED", verdict.reason);
+    case "refusedForNow":
       return step.refused("REFUSED", verdict.reason);
     case "notReady":
       return step.refused("NOT_ACTIVE", verdict.reason);

@@ -10,7 +10,7 @@
  */
 import { encodeWithin, ignoreRejection, type RequestId } from "@quorate/base";
 import { CallFailure } from "../contract/machine-calls.ts";
-import { findRefusal, findUnreadiness, KEY_RESERVED, STALE } from "../contract/refuse.ts";
+import { findPassingRefusal, findRefusal, findUnreadiness, KEY_RESERVED, STALE } from "../contract/refuse.ts";
 import type { Shape } from "../contract/shape.ts";
 import type { Draft } from "../contract/shardable.ts";
 import type { ActiveMachine } from "./active-machines.ts";
@@ -20,7 +20,7 @@ import type { Step } from "./step.ts";
 /** Why a command has no result. A success is just its bytes, so that the usual case allocates nothing. */
 export type Verdict =
   | { readonly kind: "skipped" | "skippedByOperator" | "stale" | "reserved" }
-  | { readonly kind: "refused" | "notReady"; readonly reason: string }
+  | { readonly kind: "refused" | "refusedForNow" | "notReady"; readonly reason: string }
   | { readonly kind: "fault"; readonly error: unknown }
   /** After these two, the machine or the draft has the change. */
   | { readonly kind: "tooLarge" }
@@ -71,6 +71,8 @@ function judgeCommand({ machines }: Step, error: unknown): Verdict {
   if (error === STALE) return { kind: "stale" };
   if (error === KEY_RESERVED) return { kind: "reserved" };
   if (!machines.rules.machinesMayRefuse) return { kind: "fault", error };
+  const reason = findPassingRefusal(error);
+  if (reason !== null) return { kind: "refusedForNow", reason };
   return asRefusal(error) ?? asUnreadiness(error) ?? { kind: "fault", error };
 }
 

@@ -14,6 +14,7 @@ export function runClockStep(step: Step): void {
   position.revision++;
   machines.expiryRevision = position.revision;
   notifyOfEndedSessions(step, machines.table.expire(position.logTimeMs));
+  machines.firstCalls.expire(position.logTimeMs);
   for (const active of machines.all) {
     if (!isDue(step, active)) continue;
     step.runCatching(active, "advance", () =>
@@ -51,7 +52,7 @@ export function notifyOfEndedSessions(step: Step, ids: readonly number[]): void 
 }
 
 function isAnythingDue(step: Step): boolean {
-  if (step.machines.table.dueMs() <= step.position.logTimeMs) return true;
+  if (Math.min(step.machines.table.dueMs(), step.machines.firstCalls.dueMs()) <= step.position.logTimeMs) return true;
   for (const active of step.machines.all) if (isDue(step, active)) return true;
   return false;
 }

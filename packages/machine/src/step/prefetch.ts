@@ -3,6 +3,8 @@ import type { RowMachine } from "../rows/row-machine.ts";
 import { machineNameOf } from "../contract/versions.ts";
 import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
 import { type SystemMachine, systemOf } from "./step.ts";
+import { decodeIdempotentCall, isIdempotentAddress } from "../contract/idempotent-call.ts";
+import { keyOfEncoded } from "./command-decoding.ts";
 
 /** Requests the rows that the clock step at `logTimeMs` and `commands` will read (rule 55). */
 export function prefetchBatch(machines: ActiveMachines, logTimeMs: number, commands: readonly BatchCommand[]): void {
@@ -11,6 +13,7 @@ export function prefetchBatch(machines: ActiveMachines, logTimeMs: number, comma
     try {
       const active = machines.find(machineNameOf(machine));
       if (active?.isSystem === true) dateMs = Math.max(dateMs, prefetchForSystem(machines, active, command));
+      else if (isIdempotentAddress(machine)) prefetchIdempotent(active, command);
       else active?.shardable?.rows?.prefetchCommand(command);
     } catch {
       // The step refuses a malformed command, and tells its caller why.
@@ -27,6 +30,15 @@ export function weighCommand(machines: ActiveMachines, address: string, command:
   for (const inner of systemOf(active)?.inner?.(active.definition.codecs.command.decode(command)) ?? [])
     bytes += rowsOf(machines, inner.address)?.weighCommand?.(inner.command) ?? 0;
   return bytes;
+}
+
+function prefetchIdempotent(active: ActiveMachine | undefined, bytes: Uint8Array): void {
+  const rows = active?.shardable?.rows;
+  const call = rows === undefined ? null : decodeIdempotentCall(bytes);
+  if (call === null) return;
+  const [key, , command] = call;
+  rows!.prefetchCommand(command);
+  active!.firstCalls?.prefetch?.(keyOfEncoded(active!, command), key);
 }
 
 /** Returns the date that the command sets. */

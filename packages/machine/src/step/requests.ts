@@ -10,6 +10,7 @@ import { applyCommand, refuseVersion } from "./apply-command.ts";
 import { notifyOfEndedSessions, runClockStep } from "./clock-step.ts";
 import { openingTtlMs } from "./command-decoding.ts";
 import { type Step, systemOf } from "./step.ts";
+import { decodeIdempotentCall, isIdempotentAddress, plainAddressOf } from "../contract/idempotent-call.ts";
 
 /**
  * Applies a request of a session once. A repeated request gets the first result, until the client
@@ -45,7 +46,10 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
   // unchanged.
   const active = step.machines.find(machine) ?? step.machines.find(machineNameOf(machine));
   if (active === undefined) return step.refused("UNKNOWN_MACHINE");
-  if (machineVersionOf(machine) > active.version) return refuseVersion(step, active, machine);
+  const hasKey =
+    machine !== active.definition.name && step.machines.rules.takesIdempotencyKeys && isIdempotentAddress(machine);
+  const address = hasKey ? plainAddressOf(machine) : machine;
+  if (machineVersionOf(address) > active.version) return refuseVersion(step, active, address);
   if (step.machines.table.isOverloaded(session, step.machines.rules.admitsOldestRequest ? request.number : 0)) {
     evict(step, step.machines.table.findLargest());
     return step.refused("OVERLOADED", "the session has too many unreleased results");
@@ -54,7 +58,10 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
   const isBehindRefusal = session.requests.hasUnreleasedRefusal && request.number !== session.requests.releasedTo + 1;
   if (isBehindRefusal && step.machines.rules.refusalsKeepOrder && asksForOrder(session.nonce))
     return step.refused("OVERLOADED", "the session has an unreleased refusal");
-  return applyCommand(step, active, request, command);
+  if (!hasKey) return applyCommand(step, active, request, command);
+  const call = decodeIdempotentCall(command);
+  if (call === null) return step.refused("BAD_COMMAND", "its address announces an idempotency key, but it has none");
+  return applyCommand(step, active, request, call[2], request.session, call);
 }
 
 /** Frees the results of these sessions. Stored entries of old logs also end them at once, despite their leases. */

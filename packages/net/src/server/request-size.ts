@@ -16,7 +16,13 @@ import {
   RANGES_MACHINE,
   rangesCommands,
 } from "@quorate/keyed";
-import { decodeQueryWatch, EFFECT_BYTES_MAX, machineNameOf } from "@quorate/machine";
+import {
+  decodeQueryWatch,
+  EFFECT_BYTES_MAX,
+  isIdempotentAddress,
+  machineNameOf,
+  plainCommandOf,
+} from "@quorate/machine";
 
 type FrameWithPayload = Extract<ClientFrame, { kind: "call" | "read" | "watch" | "node-request" }>;
 
@@ -57,6 +63,7 @@ function listCarried(frame: FrameWithPayload): readonly Uint8Array[] {
     return followed === null ? [] : [followed.read];
   }
   if (frame.kind !== "call") return [];
+  if (isIdempotentAddress(frame.machine)) return [plainCommandOf(frame.machine, frame.command)];
   try {
     return listInner(machineNameOf(frame.machine), frame.command).map(({ command }) => command);
   } catch (error) {

@@ -6,8 +6,7 @@
  * - A text that the nodes accept stands for itself, and a number for its digits. Any other key is hashed.
  * - A text that looks like a hash, or like the key of a request, is hashed too, so it cannot collide with those.
  */
-import { IDEMPOTENCY_KEY_LENGTH_MAX } from "@quorate/app";
-import { argument } from "@quorate/base";
+import { argument, IDEMPOTENCY_KEY_LENGTH_MAX } from "@quorate/base";
 import { hashText } from "../hash-text.ts";
 
 const HASH_PREFIX = "\0quorate.sha256:";

@@ -6,10 +6,9 @@
  * - The digest of the request has a key of its own. It is written in the same transaction, with the same lifetime.
  * - A result without a digest matches every request.
  */
-import { withSortedFields } from "@quorate/app";
 import { decodeCbor, encodeCbor, reasonOf, sameBytes } from "@quorate/base";
 import type { KeyspaceInTransaction } from "@quorate/kv";
-import { refusedError } from "@quorate/machine";
+import { refusedError, withSortedFields } from "@quorate/machine";
 import { digestBytes } from "../hash-text.ts";
 import { misuse } from "../transactions/arguments.ts";
 import { requestKeyOf, storedKeyOf } from "./idempotency-key.ts";

@@ -5,6 +5,7 @@ import {
   decodeBatch,
   type MachineDefinition,
   machineNameOf,
+  plainCommandOf,
   SESSION_MACHINE,
   sessionCommands,
   type Shape,
@@ -46,7 +47,7 @@ export function entryDescriber(definitions: readonly MachineDefinition<Shape>[])
     });
     const describedCommands = commands.slice(0, COMMANDS_MAX).map(({ machine, command }) => {
       const name = machineNameOf(machine);
-      return describeCommand(name, machines.get(name), command);
+      return describeCommand(name, machines.get(name), plainCommandOf(machine, command));
     });
     const [first] = [...activated, ...describedCommands];
     const furtherCount = activations.length + commands.length - 1;

@@ -5,7 +5,7 @@ import { type ClientFrame, LAST_RAISE_TOPIC, LOCATE_TOPIC, locateCodecs, REVISIO
 import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvCodecs, NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { COMMIT_ADDRESS, commitRequests, EFFECTS_MACHINE, RANGES_MACHINE, turnRequests } from "@quorate/keyed";
-import { DATE_MACHINE, machineNameOf, SESSION_MACHINE } from "@quorate/machine";
+import { DATE_MACHINE, isIdempotentAddress, machineNameOf, plainCommandOf, SESSION_MACHINE } from "@quorate/machine";
 import { CHECK_PASS_TOPIC, DATE_TOPIC, GROWTH_TOPIC, ISSUE_PASS_TOPIC, passRequestCodec } from "@quorate/sdk";
 import { commitPermissions, turnPermissions } from "./commit-permissions.ts";
 import {
@@ -172,8 +172,13 @@ function partPermissions(address: string, command: Uint8Array): readonly Permiss
 function machinePermissions(address: string, kind: keyof MachinePermissions, bytes: Uint8Array): readonly Permission[] {
   const name = machineNameOf(address);
   const permissions = PERMISSIONS_BY_MACHINE.get(name);
-  if (permissions === undefined && kind === "command" && editsRoom(bytes)) return ADMIN;
-  if (permissions === undefined) return [{ role: "machine", name, rooms: () => ROOM_USES[kind](bytes) }];
+  if (permissions === undefined) {
+    const message = kind === "command" ? plainCommandOf(address, bytes) : bytes;
+    if (kind === "command" && editsRoom(message)) return ADMIN;
+    return [{ role: "machine", name, rooms: () => ROOM_USES[kind](message) }];
+  }
+  // All callers of a machine share its idempotency keys, but the rights to a built-in one are finer.
+  if (isIdempotentAddress(address)) return ADMIN;
   try {
     return permissions[kind](bytes);
   } catch {

@@ -144,7 +144,16 @@ export class OldLog implements MachineContext {
     imageVersion: number,
   ): void {
     const version = Math.max(imageVersion, definition.versionMin ?? definition.version);
-    this.all.push({ definition, shardable: null, isSystem: false, old, machine, version, isProven: imageVersion > 0 });
+    this.all.push({
+      definition,
+      shardable: null,
+      firstCalls: null,
+      isSystem: false,
+      old,
+      machine,
+      version,
+      isProven: imageVersion > 0,
+    });
   }
 
   #find(name: string): Part | undefined {

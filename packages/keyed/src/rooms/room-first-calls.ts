@@ -1,0 +1,78 @@
+/**
+ * Keeps the first calls of a reducer's rooms in result rows (`result-rows.ts`), and hides those rows from users.
+ *
+ * Invariant: such a row has `RESULT_VERSION`. So it is never outdated, and no code of the reducer gets it.
+ */
+import { type At, type FirstCall, type FirstCalls, SEALED_STATES, VERSION_MAX } from "@quorate/machine";
+import type { KeyStates } from "./key-states.ts";
+import { REDUCER_RESULTS, type ResultUsage, type StoredResult } from "./result-rows.ts";
+import { NO_EXTRAS } from "./room-extras.ts";
+import { NO_SESSIONS } from "./stored-key.ts";
+
+export const RESULT_VERSION: number = VERSION_MAX + 1;
+
+/** The lowest key above all result rows, whose prefix ends in "/". */
+const RESULTS_END = `${REDUCER_RESULTS.prefix.slice(0, -1)}0`;
+/** No call has this checksum, so the log refuses a key whose row is taken by another one. */
+const COLLISION: FirstCall = ["", new Uint8Array(0)];
+
+export class RoomFirstCalls<State> implements FirstCalls {
+  readonly #states: KeyStates<State>;
+
+  constructor(states: KeyStates<State>) {
+    this.#states = states;
+  }
+
+  find(room: string, key: string): FirstCall | undefined {
+    const call = nameCall(room, key);
+    for (const rowKey of REDUCER_RESULTS.resultKeysOf(REDUCER_RESULTS.keysOf(room, call)[0])) {
+      const stored = this.#read(rowKey) as StoredResult | undefined;
+      if (stored !== undefined) return stored[0] === call ? [stored[1], stored[2]] : COLLISION;
+    }
+    return undefined;
+  }
+
+  add(room: string, key: string, first: FirstCall, { logTimeMs, revision }: At): void {
+    const states = this.#states;
+    const call = nameCall(room, key);
+    const rowKeys = REDUCER_RESULTS.keysOf(room, call);
+    // A row that has moved keeps its clock, as a room does.
+    const extrasOf = (rowKey: string): typeof NO_EXTRAS => states.get(rowKey)?.extras ?? NO_EXTRAS;
+    const usage = (this.#read(rowKeys[1]) ?? []) as ResultUsage;
+    const usageMs = logTimeMs + (extrasOf(rowKeys[1]).clockOffsetMs ?? 0);
+    for (const row of REDUCER_RESULTS.store(rowKeys, [call, ...first], usage, usageMs)) {
+      const extras = extrasOf(row.key);
+      const dueMs = logTimeMs + (extras.clockOffsetMs ?? 0) + row.ttlMs;
+      const state = SEALED_STATES.keep(row.state) as State;
+      const content = { state, dueMs, version: RESULT_VERSION, sessions: NO_SESSIONS, revision, extras };
+      states.set(row.key, states.get(row.key), content, false);
+    }
+  }
+
+  prefetch(room: string, key: string): void {
+    if (this.#states.rows.isWhole) return;
+    for (const rowKey of REDUCER_RESULTS.allKeysOf(REDUCER_RESULTS.keysOf(room, nameCall(room, key))))
+      this.#states.prefetch(rowKey);
+  }
+
+  #read(rowKey: string): unknown {
+    const stored = this.#states.get(rowKey);
+    return stored?.version === RESULT_VERSION ? this.#states.cells.peek(stored) : undefined;
+  }
+}
+
+/** Yields what `from` yields from `first` on, but jumps over the result rows, of which there may be millions. */
+export function* withoutResultRows<Row extends { readonly key: string }>(
+  from: (first: string) => Iterable<Row>,
+  first: string,
+): Generator<Row> {
+  for (const row of first < REDUCER_RESULTS.prefix ? from(first) : []) {
+    if (row.key >= REDUCER_RESULTS.prefix) break;
+    yield row;
+  }
+  yield* from(first < RESULTS_END ? RESULTS_END : first);
+}
+
+function nameCall(room: string, key: string): string {
+  return JSON.stringify([room, key]);
+}
