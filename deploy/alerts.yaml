@@ -107,6 +107,11 @@ groups:
         for: 10m
         annotations:
           summary: A room refuses the calls of another room, or throws. "quorate effect list" says why.
+      - alert: QuorateTimerHasStopped
+        expr: quorate_timers_stopped > 0
+        for: 1m
+        annotations:
+          summary: The timer of a state machine has thrown, so nothing expires in it. "quorate status" names the machine.
       - alert: QuorateJobsAreLate
         expr: max by (queue) (quorate_jobs_late) > 0
         for: 10m

@@ -37,6 +37,11 @@ const COMMANDS: Readonly<Record<string, readonly CommandEntry[]>> = {
   ],
   Replicate: [
     {
+      name: "machine",
+      summary: "list, read, call and export your state machines, and show their last commands",
+      load: async () => (await import("./replicate/machine/machine.ts")).addMachine,
+    },
+    {
       name: "log",
       summary: "append to, print and trim a log; check the data folder of a stopped node",
       load: async () => (await import("./replicate/log.ts")).addLog,

@@ -20,6 +20,8 @@ import { KeyedGroups } from "./groups/keyed-groups.ts";
 import { SiteReporter } from "./groups/site-reporter.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import { SlowMachines } from "./health/slow-machines.ts";
+import { TimerReport } from "./groups/timer-report.ts";
+import { MachineInspection } from "./machine-inspection.ts";
 import { NodeEtcd } from "./node-etcd.ts";
 import { NodeMembers } from "./node-members.ts";
 import { NodePlacement } from "./node-placement.ts";
@@ -71,6 +73,7 @@ export class AssembledNode {
   readonly dates: NodeDates;
   readonly effects: NodeEffects;
   readonly health: NodeHealth;
+  readonly timers: TimerReport;
   readonly runs: NodeRuns;
   readonly standby: NodeStandby;
   readonly etcd: NodeEtcd;
@@ -95,20 +98,8 @@ export class AssembledNode {
   constructor(options: AssembleNodeOptions) {
     const { clock, hooks } = options;
     this.#options = options;
-    const bugs = (this.bugs = new Bugs(clock, hooks.onBug));
-    const context = (this.#context = createNodeContext({
-      node: options.id,
-      clock,
-      seed: options.seed,
-      bugs,
-      warn: (kind, what) => hooks.onWarning?.(kind, what),
-      signal: this.#closing.signal,
-      machines: options.machines,
-      replicas: () => this.#replicas,
-      mainReplica: () => this.#replica,
-      ask: askThrough(clock, () => this.clients),
-      connect: () => this.connectInProcess(),
-    }));
+    this.bugs = new Bugs(clock, hooks.onBug);
+    const context = (this.#context = this.#createContext());
     this.#machineErrors = new MachineErrors(clock, hooks.onError);
     const standbyCheck = this.#createStandbyCheck();
     this.transactions = new NodeTransactions({
@@ -123,6 +114,7 @@ export class AssembledNode {
     const { cpuMs = (): number => 0 } = options;
     this.health = new NodeHealth({ ...context, cpuMs, catalog: () => this.keyedGroups.catalog });
     this.#slowMachines = new SlowMachines(context, { cpuMs, pulse: this.#options.pulse }, options.tracer);
+    this.timers = new TimerReport(context);
     const runs = (this.runs = this.#createRuns());
     this.machines = this.#createMachines(deploys);
     this.#historyTrimmer = new HistoryTrimmer(context);
@@ -155,6 +147,8 @@ export class AssembledNode {
       this.etcd,
       this.#historyTrimmer,
       new StoppedTimers(context),
+      this.timers,
+      new MachineInspection(context),
       new ActorPasses(context, options.passSigner, (node) => options.peers.endpoints.has(node)),
       new DiskReport(context, () => this.#host, options.diskBudgetBytes),
     ];
@@ -300,6 +294,23 @@ export class AssembledNode {
   #findReplica(group: number): ServedReplica | null {
     if (group !== MAIN_GROUP) return this.keyedGroups.find(group);
     return this.#replica === null ? null : this.#served;
+  }
+
+  #createContext(): NodeContext {
+    const { id, clock, seed, machines, hooks } = this.#options;
+    return createNodeContext({
+      node: id,
+      clock,
+      seed,
+      bugs: this.bugs,
+      warn: (kind, what) => hooks.onWarning?.(kind, what),
+      signal: this.#closing.signal,
+      machines,
+      replicas: () => this.#replicas,
+      mainReplica: () => this.#replica,
+      ask: askThrough(clock, () => this.clients),
+      connect: () => this.connectInProcess(),
+    });
   }
 
   #createClientPort(): ClientPort {

@@ -162,7 +162,7 @@ function notAReducer(machine: string): QuorateError {
   return new QuorateError("BAD_OPTION", "not-applied", message, { machine });
 }
 
-function notActive(machine: string): QuorateError {
+export function notActive(machine: string): QuorateError {
   const message = `machine "${machine}" is not in force yet. Start all voters with it, and if upgrades are manual, run "quorate upgrade activate"`;
   return new QuorateError("NOT_ACTIVE", "not-applied", message, { machine });
 }

@@ -67,6 +67,7 @@ export {
 export { defaultTimeoutOf, setDefaultTimeout } from "./contract/default-timeout.ts";
 export { LogTimeStamper, nextLogTimeMs } from "./contract/log-time.ts";
 export { changeReducerState } from "./compose/change-state.ts";
+export { readReducerInImage } from "./compose/saved-reducer.ts";
 export { lostImage, machinesInImage, raiseRevision } from "./compose/raise-revision.ts";
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
 export { ORDERED_SESSION_OFFSET, SESSION_MACHINE } from "./session/command.ts";
@@ -116,7 +117,7 @@ export { Chunked, ContainerBuilder, containerKindOf, expand, trimSharedChunks } 
 export { decodeChunked, encodeChunked } from "./state/chunked-codec.ts";
 export { ChunkedEdit } from "./state/chunked-edit.ts";
 export { addressOf } from "./contract/versions.ts";
-export { decodeReducerImage } from "./reducer/reducer-image.ts";
+export { decodeReducerImage, restoreTimedState } from "./reducer/reducer-image.ts";
 export { DueTable } from "./rows/due-table.ts";
 export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./rows/row-bytes.ts";
 export { type LogRows, type RowCapture, type RowMachine } from "./rows/row-machine.ts";

@@ -3,6 +3,7 @@
  *
  * - `app/`: the clients of deployed rooms, tables and queues.
  * - `logs/`: logs.
+ * - `machines/`: reads state machines without their code, for operators.
  * - `stores/`: the replicas of stores, in layers: the keys that they have `shared`, the `local` store, `snapshots` and `versions`.
  * - `transactions/`: `atomic` and `transact`.
  * - `recipes/`, `actors/`, `registers/`: what clients build on keys and locks.
@@ -83,6 +84,17 @@ export {
   type UntypedTable,
 } from "./app/tables/stored-tenant.ts";
 export { deleteJob, type ListedJob, listJobs, listQueues, type QueueCounts, retryJob } from "./recipes/queue-admin.ts";
+export { type MachineClient, machineClient } from "./machine-client.ts";
+export { MachineReader, type ReducerState, unknownMachine } from "./machines/machine-reader.ts";
+export {
+  type LoggedCommand,
+  type LogPage,
+  MACHINE_TOPICS,
+  machineCodecs,
+  type MachineDescription,
+  type MachineRequest,
+  type StatePiece,
+} from "./machines/messages.ts";
 export { UntypedRooms } from "./untyped-rooms.ts";
 export { GROWTH_TOPIC, growthCodec } from "./stores/snapshots/growth-gauge.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";

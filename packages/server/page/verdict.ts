@@ -124,6 +124,8 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   if (report["deployProblem"]) problems.push(`Node ${id}: ${report["deployProblem"]}`);
   if (report["appProblems"])
     for (const line of String(report["appProblems"]).split("\n")) problems.push(`Node ${id}: ${line}.`);
+  if (report["timerProblems"])
+    for (const line of String(report["timerProblems"]).split("\n")) problems.push(`Node ${id}: ${line}.`);
   if (report["slowMachines"])
     for (const line of String(report["slowMachines"]).split("\n")) problems.push(`Node ${id}: ${line}.`);
   if (report["overload"])

@@ -22,6 +22,7 @@ export { type SavedFolders, saveFolders } from "./snapshot/save-folders.ts";
 export { saveSnapshot } from "./snapshot/save-snapshot.ts";
 export { type SavedCluster, toSavedCluster } from "./snapshot/saved-cluster.ts";
 export { explainEtcdSnapshot } from "./snapshot/etcd-snapshot.ts";
+export { readSavedReducer } from "./snapshot/saved-reducer.ts";
 export { readSavedFile } from "./snapshot/saved-file.ts";
 export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } from "./snapshot/snapshot-options.ts";
 export { readRestoreTime, restoredRevision, REVISION_JUMP } from "./snapshot/restored-revision.ts";

@@ -493,6 +493,7 @@ export class NodeParts {
       locks: this.#node.machines.lockCounts,
       effects: this.#node.effects.backlog,
       app: this.#node.runs.health.counts,
+      stoppedTimers: Number(this.#node.timers.status()["stoppedTimers"] ?? 0),
       runnerQueueMs: Number(this.#node.runs.status()["runnerQueueMs"] ?? 0),
       watchQueueMs: this.#node.clients.findWatchBacklog?.().delayMs ?? 0,
       etcdQueueMs: Number(this.#node.etcd.status()["etcdQueueMs"] ?? 0),

@@ -167,6 +167,10 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.dueMs();
   }
 
+  get commandRevision(): number {
+    return this.inner.commandRevision ?? 0;
+  }
+
   get auditedChanges(): number {
     return this.inner.auditedChanges ?? 0;
   }

@@ -42,6 +42,11 @@ test("each problem of the deployed code gets a line", () => {
   assert.deepEqual([mood, problems], ["warn", ["Node 2: a timer fails.", "Node 2: a method is slow."]]);
 });
 
+test("each machine with a stopped timer gets a line", () => {
+  const { mood, problems } = judgeNodes(3, [{ timerProblems: "a is off\nb is off" }, {}, {}]);
+  assert.deepEqual([mood, problems], ["warn", ["Node 1: a is off.", "Node 1: b is off."]]);
+});
+
 test("each slow machine gets a line", () => {
   const { mood, problems } = judgeNodes(3, [{ slowMachines: "a is slow\nb is slow" }, {}, {}]);
   assert.deepEqual([mood, problems], ["warn", ["Node 1: a is slow.", "Node 1: b is slow."]]);

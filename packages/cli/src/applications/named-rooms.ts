@@ -4,7 +4,7 @@ import { QuorateError } from "@quorate/base";
 import { aboutOf, queryCode } from "@quorate/cluster";
 import { type CallOptions, refusedError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { type Quorate, UntypedRooms } from "@quorate/sdk";
+import { MachineReader, type Quorate, UntypedRooms } from "@quorate/sdk";
 import { findKeyedMachines } from "./key-versions.ts";
 
 /** The rooms of one name. */
@@ -33,6 +33,7 @@ export async function findRooms(quorate: Quorate, name: string, options: CallOpt
   const isDeployed =
     (await listDeployedRooms(quorate, options)).includes(name) &&
     (await findKeyedMachines(quorate, options).catch(orNull("DENIED")))?.includes(name) !== true;
+  if (!isDeployed) await requireKeyed(quorate, name, options);
   const all = new UntypedRooms(quorate.client, isDeployed ? APP_MACHINE : name);
   const { rooms } = all;
   if (!isDeployed)
@@ -52,6 +53,14 @@ export async function findRooms(quorate: Quorate, name: string, options: CallOpt
       throw refusedError(answer.refusal, `The query of ${nameRoom(`${name}/${id}`)}`, "not-applied", {});
     },
   };
+}
+
+/** Another machine would take the key and the command of a room for a command of its own. */
+async function requireKeyed({ client }: Quorate, machine: string, options: CallOptions): Promise<void> {
+  const kind = await new MachineReader(client, options).findKind(machine);
+  if (kind === null || kind === "keyed") return;
+  const message = `machine "${machine}" is not keyed, so it has no rooms. Use: quorate machine read ${machine} (or call, export, log)`;
+  throw new QuorateError("BAD_OPTION", "not-applied", message, { machine });
 }
 
 function parseCall(given: unknown): readonly [name: string, input: unknown] {

@@ -58,6 +58,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...brokenLinksIn(answers),
         ...clocksAndEffectsIn(answers),
         ...appProblemsIn(answers),
+        ...stoppedTimersIn(answers),
         ...slowMachinesIn(answers),
         ...overloadIn(answers),
       ])
@@ -218,6 +219,10 @@ function appProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
     const lines = appProblems === "" ? [] : String(appProblems).split("\n");
     return (lines.length === 0 && !lostRunners ? [] : [...lines, counts]).map((line) => `node ${node}: ${line}`);
   });
+}
+
+function stoppedTimersIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ timerProblems = "" }) => String(timerProblems).split("\n").filter(Boolean));
 }
 
 function slowMachinesIn(answers: readonly NodeAnswer[]): readonly string[] {

@@ -88,6 +88,10 @@ export interface ReplicaReport {
   readonly overload?: string;
   /** One line for each state machine and kind of work that has lately held the event loop for long. Missing if there is none. */
   readonly slowMachines?: string;
+  /** The number of reducers and rooms whose timer has failed and is off, in the groups that this node leads. Missing if there is none. */
+  readonly stoppedTimers?: number;
+  /** One line for each machine with such timers. */
+  readonly timerProblems?: string;
   /** The nodes that this node waits for while the cluster is being formed, separated by spaces. */
   readonly missing: string;
   /** Number of unreadable places that this process has found in the data folder, including repaired ones. */

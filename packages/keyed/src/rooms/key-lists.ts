@@ -46,7 +46,9 @@ export function listStoppedTimers<State>(
     if (bytes > OUTDATED_BYTES_MAX.value || scanned++ === scannedMax) return { kind: "stopped", keys, next };
     next = stored.key;
     bytes += states.cells.sizeOf(stored);
-    if (isStopped(stored)) keys.push(stored.key);
+    if (!isStopped(stored)) continue;
+    keys.push(stored.key);
+    states.noteStopped(stored.key);
   }
   return { kind: "stopped", keys, next: null };
 }

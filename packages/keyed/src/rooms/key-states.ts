@@ -14,6 +14,9 @@ import { RESULT_VERSION, withoutResultRows } from "./room-first-calls.ts";
  */
 export const FIRED_MAX: Knob = /* @__PURE__ */ new Knob("rooms.firedMax", 1_000);
 
+/** Bounds the memory of `KeyStates.stopped`. */
+const STOPPED_MAX = 10_000;
+
 /** The states of all keys, with indexes derived from them: by due time, by session and by version. */
 export class KeyStates<State> {
   readonly timers: DueTable = new DueTable();
@@ -30,6 +33,8 @@ export class KeyStates<State> {
   readonly slice: SliceLoader;
   /** The keys with living sessions. They stay in memory, because one step changes all keys of a session. */
   readonly pinned: SortedMap<string, true> = createSortedMap<string, true>(compareKeys);
+  /** The keys whose timer is known to be off although they are due. Replicas differ in this, so no step may read it. */
+  readonly stopped: Set<string> = new Set();
   size = 0;
   /** Gets each due time that is added to `dates`. */
   onDate: (dueMs: number) => void = () => undefined;
@@ -89,6 +94,7 @@ export class KeyStates<State> {
     next: KeyState<State> | undefined,
     isSameState: boolean,
   ): void {
+    if (this.stopped.size > 0) this.stopped.delete(key);
     if (next === undefined) return stored === undefined ? undefined : this.#delete(stored);
     if (stored === undefined) {
       const ownKey = detach(key);
@@ -102,6 +108,11 @@ export class KeyStates<State> {
     if (!isSameState || hasOtherFacts || stored.revision !== next.revision) this.rows.noteChange(key, detach);
     const ownKey = this.cells.write(stored, next, isSameState);
     if (hasOtherFacts) this.#reindex(ownKey, { dueMs, version, sessions, extras, revision: 0 }, next);
+  }
+
+  /** The next change of the key takes this back. */
+  noteStopped(key: string): void {
+    if (this.stopped.size < STOPPED_MAX) this.stopped.add(key);
   }
 
   /** Adds a key that is not stored, without decoding its state. */
@@ -135,6 +146,7 @@ export class KeyStates<State> {
   /** Like `restore`, for a key that may be stored. */
   replace(key: string, stored: StoredKey<State> | undefined, facts: KeyFacts, bytes: Uint8Array): void {
     this.rows.noteChange(key, detach);
+    if (this.stopped.size > 0) this.stopped.delete(key);
     if (stored !== undefined && this.cells.tryOverwrite(stored, facts, bytes)) return this.#reindex(key, stored, facts);
     this.set(key, stored, undefined, false);
     this.restore(key, facts, bytes);

@@ -347,6 +347,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#feed.noteUnknownChanges();
   }
 
+  /** See `ExtendedMachine`. */
+  listStoppedTimers(): readonly string[] {
+    return [...this.#states.stopped];
+  }
+
   oldestVersion(): number {
     return Math.min(this.#version, ...this.#states.versions.keys());
   }
@@ -646,6 +651,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       ...before,
       dueMs: roomAt.logTimeMs + timers.retryMs,
     });
+    if (timers.retryMs === Infinity) this.#states.noteStopped(key);
     enter?.(key);
     postponing(this.#context, postpone, () => {
       const stored = this.#states.get(key)!;

@@ -1,6 +1,6 @@
 import { Knob } from "@quorate/base";
 import type { Members } from "@quorate/paxos";
-import { MAIN_GROUP } from "./failure-scope.ts";
+import { MAIN_GROUP } from "../main-group.ts";
 
 /** What a replica knows about its group. */
 export interface GroupMembers {

@@ -10,7 +10,7 @@ import { openSnapshots, type Snapshots } from "../store/snapshots.ts";
 import { parseSegmentName, WAL_FOLDER } from "../wal/format.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import { type OpenedWal, openWal, type WalOptions } from "../wal/wal.ts";
-import { MAIN_GROUP } from "./failure-scope.ts";
+import { MAIN_GROUP } from "../main-group.ts";
 import type { HostOptions } from "./host-options.ts";
 import { type Identity, readIdentity, writeIdentity } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";

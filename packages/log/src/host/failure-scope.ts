@@ -21,9 +21,7 @@
  */
 import { type Code, QuorateError } from "@quorate/base";
 import { assertionFailed } from "../errors.ts";
-
-/** The group of which every node of the cluster has a replica. */
-export const MAIN_GROUP = 1;
+import { MAIN_GROUP } from "../main-group.ts";
 
 /**
  * Codes of errors that concern only the log, the snapshot or the state machines of one group. After

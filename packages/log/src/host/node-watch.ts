@@ -4,7 +4,7 @@ import type { HeardNode, HeardNodes } from "../replica/context/heard-nodes.ts";
 import type { PeerDirectory } from "../replica/context/peer-directory.ts";
 import type { LeaderClaim, NodeHeartbeat } from "../transport/transport.ts";
 import { findCloseNodes, type GroupMembers } from "./close-nodes.ts";
-import { MAIN_GROUP } from "./failure-scope.ts";
+import { MAIN_GROUP } from "../main-group.ts";
 import { calmHeartbeatMsOf, HeardProcess, RARE_MS } from "./heard-process.ts";
 import type { HostOptions } from "./host-options.ts";
 import { OwnClaims } from "./own-claims.ts";

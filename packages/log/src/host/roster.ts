@@ -4,7 +4,7 @@ import { readWholeFile, replaceFile } from "../disk/whole-file.ts";
 import { ROSTER_FILE, dataViewOf, WAL_FOLDER } from "../wal/format.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import type { OpenedWal } from "../wal/wal.ts";
-import { MAIN_GROUP } from "./failure-scope.ts";
+import { MAIN_GROUP } from "../main-group.ts";
 
 const PATH = `${WAL_FOLDER}/${ROSTER_FILE}`;
 const FORMAT_VERSION = 1;

@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import type { Composite } from "@quorate/machine";
+import type { CommandHistory } from "./apply/command-history.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
 import type { ReplicaParts } from "./replica-parts.ts";
 import { roleOf } from "./replica-status.ts";
@@ -18,6 +19,11 @@ export class AppliedState {
 
   get hasListeners(): boolean {
     return this.#listeners.size > 0;
+  }
+
+  /** Only the main group has one. */
+  get history(): CommandHistory | null {
+    return this.#parts.applier.history;
   }
 
   /** Returns the state, or why it must not be read. Do not keep it: a snapshot or a rebuild replaces it. */

@@ -1,7 +1,9 @@
 import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxos";
+import { MAIN_GROUP } from "../main-group.ts";
 import { withSharedShape } from "../shared-shape.ts";
 import { Admission } from "./requests/admission.ts";
 import { Applier } from "./apply/applier.ts";
+import { CommandHistory } from "./apply/command-history.ts";
 import { Batcher } from "./requests/batcher.ts";
 import { type CheckpointParts, Checkpoints } from "./checkpoints/checkpoints.ts";
 import { Counters } from "./context/counters.ts";
@@ -91,6 +93,7 @@ export function createReplicaParts(
     start.composite,
     (request, settlement) => requests.settle(request, settlement),
     handleAppliedEntry,
+    group === MAIN_GROUP ? new CommandHistory(context.log) : null,
   );
   if (start.slot > 0) applier.replace(start.composite, start.slot, start.orderState);
   store.open(start, {

@@ -22,7 +22,7 @@ export function changeReducerState<State>(
   return joinRecords([...records.slice(0, place.from), ...changed, ...records.slice(place.end)]);
 }
 
-function splitRecords(chunks: readonly Uint8Array[]): readonly Uint8Array[] {
+export function splitRecords(chunks: readonly Uint8Array[]): readonly Uint8Array[] {
   const records: Uint8Array[] = [];
   const restore = recordRestore(
     (record) => void records.push(record),

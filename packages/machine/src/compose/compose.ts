@@ -110,6 +110,7 @@ class ComposedMachine implements Composite {
   logTimeMs: number;
   digest: number;
   auditedChanges = 0;
+  commandRevision = 0;
   readonly limits: Readonly<Record<string, number>>;
   readonly #definitions: readonly MachineDefinition<Shape>[];
   readonly #settings: ComposeSettings;

@@ -137,6 +137,11 @@ export function machinesInHeadRecord(bytes: Uint8Array): readonly (readonly [nam
   return machines;
 }
 
+export function positionInHeadRecord(bytes: Uint8Array): LogPosition {
+  const [, revision, logTimeMs, digest] = decodeHead(bytes);
+  return { revision, logTimeMs, digest };
+}
+
 /** Says which records of an image belong to each machine, without the empty one that follows them. */
 export function outlineRecords(records: readonly Uint8Array[]): {
   readonly places: ReadonlyMap<string, { readonly from: number; readonly end: number }>;

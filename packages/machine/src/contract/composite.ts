@@ -120,6 +120,8 @@ export interface Composite {
   freezeMachines?(all: boolean): readonly FrozenMachine[];
   /** Rises whenever the state of a machine in `ComposeOptions.auditedOften` may have changed. */
   readonly auditedChanges?: number;
+  /** The revision of the last command that such a machine has run in this process, whatever the outcome; 0 if none. */
+  readonly commandRevision?: number;
   /** Returns the machine and the key (empty if there is none) of each command in a batch. */
   findTargets?(batch: Uint8Array): readonly { readonly machine: string; readonly key: string }[];
   /**

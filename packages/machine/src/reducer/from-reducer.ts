@@ -182,6 +182,17 @@ class ReducerMachine<State, Command, Result, Query, Answer>
     if (dueMs === Infinity && this.#reducer.hasTimedEffects) this.#current = this.#reducer.timed(state, version);
   }
 
+  /** See `ExtendedMachine`. */
+  listStoppedTimers(version: number): readonly string[] {
+    const { state, dueMs } = this.#current;
+    try {
+      return dueMs === Infinity && this.#reducer.timed(state, version).dueMs !== Infinity ? [""] : [];
+    } catch {
+      // A timer whose `dueMs` throws cannot fire either. The next command reports the error.
+      return [""];
+    }
+  }
+
   sessionEnded(session: number, at: At): void {
     if (!this.#reducer.handlesSessionEnd(at.version)) return;
     this.#replaceState(this.#reducer.sessionEnded(this.#current.state, session, at));

@@ -72,9 +72,14 @@ export function restoreReducer<State, Restored>(
   });
 }
 
-/** Decodes a whole image in one step, for the reports of tests. */
+/** Reads an image without the code of its reducer. */
+export function restoreTimedState(): Restore<TimedState<unknown>> {
+  return restoreReducer(decodeSealed, (timed) => timed);
+}
+
+/** Like `restoreTimedState`, in one step. */
 export function decodeReducerImage(image: Uint8Array): TimedState<unknown> {
-  const restore = restoreReducer(decodeSealed, (timed) => timed);
+  const restore = restoreTimedState();
   restore.push(image);
   return restore.end();
 }

@@ -55,6 +55,8 @@ interface ExtendedMachine extends StateMachine<Shape> {
   onNewLogRules?(): void;
   /** Computes the due time of a reducer again, if its timer is off. */
   restartTimer?(version: number): void;
+  /** Returns the keys whose timer is known to be off although they are due. That of a reducer is empty. Not for steps. */
+  listStoppedTimers?(version: number): readonly string[];
   /** The rough size of a state that has no rows, without its history. */
   readonly weightInBytes?: number;
   /** Rooms keep these themselves, so that they move with them. */

@@ -16,6 +16,7 @@ export interface StepPosition {
   logTimeMs: number;
   digest: number;
   auditedChanges: number;
+  commandRevision: number;
 }
 
 /** A command that another one carries. */
@@ -65,7 +66,10 @@ export class Step {
 
   /** Begins a call that may change the state of `machine`. Returns false if it must be skipped. */
   begin(machine: string, during: MachineCall["during"], key: string = "", request: RequestId | null = null): boolean {
-    if (this.settings.auditedOften.has(machine)) this.position.auditedChanges++;
+    if (this.settings.auditedOften.has(machine)) {
+      this.position.auditedChanges++;
+      if (during === "apply") this.position.commandRevision = this.position.revision;
+    }
     return this.calls.begin(machine, during, key, request);
   }
 

@@ -37,6 +37,7 @@ export interface MetricSources {
   readonly locks: LockCounts;
   readonly effects: { readonly pending: number; readonly failed: number };
   readonly app: { readonly failingTimers: number; readonly slowMethods: number; readonly lostRunners: number };
+  readonly stoppedTimers: number;
   readonly runnerQueueMs: number;
   readonly etcdQueueMs: number;
   readonly watchQueueMs: number;
@@ -229,6 +230,12 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Deployed rooms whose timer has failed on this node in the last 150 s, and has not succeeded here since.",
     read: ({ app }) => singleSample(app.failingTimers),
+  },
+  {
+    name: "quorate_timers_stopped",
+    type: "gauge",
+    help: "Reducers and rooms of keyed machines whose timer has failed and is off, in the groups that this node leads.",
+    read: ({ stoppedTimers }) => singleSample(stoppedTimers),
   },
   {
     name: "quorate_methods_slow",

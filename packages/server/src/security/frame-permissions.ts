@@ -6,7 +6,15 @@ import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvCodecs, NAMES_TOPIC, names
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { COMMIT_ADDRESS, commitRequests, EFFECTS_MACHINE, RANGES_MACHINE, turnRequests } from "@quorate/keyed";
 import { DATE_MACHINE, isIdempotentAddress, machineNameOf, plainCommandOf, SESSION_MACHINE } from "@quorate/machine";
-import { CHECK_PASS_TOPIC, DATE_TOPIC, GROWTH_TOPIC, ISSUE_PASS_TOPIC, passRequestCodec } from "@quorate/sdk";
+import {
+  CHECK_PASS_TOPIC,
+  DATE_TOPIC,
+  GROWTH_TOPIC,
+  ISSUE_PASS_TOPIC,
+  MACHINE_TOPICS,
+  machineCodecs,
+  passRequestCodec,
+} from "@quorate/sdk";
 import { commitPermissions, turnPermissions } from "./commit-permissions.ts";
 import {
   keyspaceCommandPermissions,
@@ -123,6 +131,7 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
       if (frame.topic === LOCATE_TOPIC) return lookupPermissions(frame.content);
       if (frame.topic === NAMES_TOPIC) return listingPermissions(frame.content);
       if (frame.topic === ISSUE_PASS_TOPIC) return passPermissions(frame.content);
+      if (frame.topic === MACHINE_TOPICS.describe) return descriptionPermissions(frame.content);
       return ["map", DATE_TOPIC, GROWTH_TOPIC, CHECK_PASS_TOPIC, LAST_RAISE_TOPIC].includes(frame.topic)
         ? NO_PERMISSIONS
         : ADMIN;
@@ -152,6 +161,16 @@ function listingPermissions(content: Uint8Array): readonly Permission[] {
   try {
     namesCodecs.request.decode(content);
     return NO_PERMISSIONS;
+  } catch {
+    return ADMIN;
+  }
+}
+
+/** Whoever may use a machine, or one of its rooms, may learn its kind and the names of its commands. */
+function descriptionPermissions(content: Uint8Array): readonly Permission[] {
+  try {
+    const { machine } = machineCodecs.request.decode(content);
+    return machine === "" ? ADMIN : [{ role: "machine", name: machine, rooms: () => ({ role: "locate" }) }];
   } catch {
     return ADMIN;
   }

@@ -8,6 +8,7 @@ import type { DiskFile } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { BOLT_HEAD_BYTES, explainEtcdSnapshot, isEtcdSnapshot } from "./etcd-snapshot.ts";
 import {
+  type Extent,
   type OnSnapshot,
   readSnapshots,
   type SavedGroup,
@@ -45,7 +46,11 @@ export async function writeSavedFile(
  * @throws QuorateError `LOG_CORRUPT` with file and offset; `LOG_NEWER`; `BAD_OPTION` if the file
  * cannot be read.
  */
-export async function readSavedFile(file: string, onSnapshot?: OnSnapshot): Promise<readonly SavedGroup[]> {
+export async function readSavedFile(
+  file: string,
+  onSnapshot?: OnSnapshot,
+  extent?: Extent,
+): Promise<readonly SavedGroup[]> {
   const openedFile = await promiseOf<DiskFile>((done) =>
     createReadOnlyNodeDisk(dirname(resolve(file))).open(basename(file), done),
   ).catch((error: unknown) => {
@@ -53,7 +58,7 @@ export async function readSavedFile(file: string, onSnapshot?: OnSnapshot): Prom
   });
   // If the start cannot be read, `readSnapshots` reports that.
   const head = await promiseOf<Uint8Array>((done) => openedFile.read(0, BOLT_HEAD_BYTES, done)).catch(() => null);
-  if (head === null || !isEtcdSnapshot(head)) return readSnapshots(openedFile, onSnapshot);
+  if (head === null || !isEtcdSnapshot(head)) return readSnapshots(openedFile, onSnapshot, extent);
   await promiseOf((done) => openedFile.close(done));
   throw new QuorateError("BAD_OPTION", "not-applied", `${file} is a snapshot of etcd. ${explainEtcdSnapshot(file)}`, {
     file,

@@ -27,6 +27,9 @@ export type SavedGroup = SavedSnapshot | MissingGroup;
 /** Gets one snapshot of a saved file, with its state in chunks. */
 export type OnSnapshot = (snapshot: SavedSnapshot, chunks: readonly Uint8Array[]) => Promise<void>;
 
+/** How much of a saved file to read. The main group comes first. */
+export type Extent = "all" | "main-group";
+
 /** The methods of Node's `FileHandle` that {@link writeSnapshots} needs. */
 export interface WritableFile {
   write(bytes: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesWritten: number }>;
@@ -63,7 +66,11 @@ export async function writeSnapshots(
 }
 
 /** Reads and checks the content of a saved file, and closes it (see `readSavedFile`). */
-export async function readSnapshots(openedFile: DiskFile, onSnapshot?: OnSnapshot): Promise<readonly SavedGroup[]> {
+export async function readSnapshots(
+  openedFile: DiskFile,
+  onSnapshot?: OnSnapshot,
+  extent: Extent = "all",
+): Promise<readonly SavedGroup[]> {
   try {
     const groups: SavedGroup[] = [];
     for (const part of await promiseOf<readonly SavedPart[]>((done) => readSavedNotes(openedFile, done))) {
@@ -76,6 +83,7 @@ export async function readSnapshots(openedFile: DiskFile, onSnapshot?: OnSnapsho
       const snapshot = await promiseOf<SavedSnapshot>((done) => readSavedSnapshot(openedFile, part, keep, done));
       groups.push(snapshot);
       await onSnapshot?.(snapshot, chunks);
+      if (extent === "main-group") break;
     }
     return groups;
   } finally {

@@ -2,7 +2,8 @@
  * The notation of the cells of CSV. Spreadsheets add and drop quotes at will, so the type of a cell is that
  * of its column, which an export writes after the name, as in `due:date`.
  */
-import { isPlainNumber, showValue } from "./record-json.ts";
+import { isPlainNumber } from "@quorate/io";
+import { showValue } from "./record-json.ts";
 
 export const COLUMN_TYPES = ["text", "number", "boolean", "date", "json"] as const;
 export type ColumnType = (typeof COLUMN_TYPES)[number];

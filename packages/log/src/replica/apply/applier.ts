@@ -9,6 +9,7 @@ import {
   type OrderState,
   orderStateAfter,
 } from "@quorate/paxos";
+import type { CommandHistory } from "./command-history.ts";
 
 const NO_CALLS: readonly number[] = [];
 
@@ -17,6 +18,7 @@ export class Applier {
   #composite: Composite;
   #appliedTo: number;
   #orderState: OrderState;
+  readonly history: CommandHistory | null;
   readonly #reply: (request: RequestId, settlement: Settlement) => void;
   readonly #onApplied: (entry: Entry, tookEffect: boolean) => void;
   /**
@@ -51,13 +53,16 @@ export class Applier {
     composite: Composite,
     reply: (request: RequestId, settlement: Settlement) => void,
     applied: (entry: Entry, tookEffect: boolean) => void,
+    history: CommandHistory | null = null,
   ) {
+    this.history = history;
     this.#composite = composite;
     this.#appliedTo = 0;
     this.digest = composite.digest;
     this.#orderState = FIRST_ORDER_STATE;
     this.#reply = (request, settlement) => {
       this.commandsApplied += 1;
+      history?.add(settlement, this.#composite);
       reply(request, settlement);
     };
     this.#onApplied = applied;
@@ -88,6 +93,7 @@ export class Applier {
     if (slot <= this.#appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.#appliedTo}`);
     this.#composite = composite;
     this.#appliedTo = slot;
+    this.history?.restart(composite.revision);
     this.digest = composite.digest;
     this.#orderState = orderState;
     this.lastBatch = { slot, origin: orderState.tookEffect ? orderState.origin : 0 };
@@ -119,11 +125,13 @@ export class Applier {
     if (entry.kind === "batch") {
       const { slot } = entry;
       const { auditedChanges } = this.#composite;
+      if (resume === null) this.history?.beginEntry(slot, this.#composite.revision);
       if (resume !== null) resume(skipped);
       else if (tookEffect)
         this.#composite.step(entry.bytes, this.#reply, { slot, skipped, isInherited: slot <= this.inheritedTo });
       else this.voidBatches += 1;
       if (resume !== null || this.#composite.auditedChanges !== auditedChanges) this.auditedSlot = slot;
+      this.history?.endEntry();
       if (tookEffect) this.lastBatch = { slot: entry.slot, origin: entry.origin };
     }
     this.#orderState = orderStateAfter(this.#orderState, entry);
