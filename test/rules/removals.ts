@@ -9,6 +9,7 @@ import { IDLE_GROUPS } from "./idle-groups.ts";
 import type { Removal } from "./removal.ts";
 import { REJOIN } from "./rejoin.ts";
 import { ROWS } from "./rows.ts";
+import { GROUPED_CALLS } from "./grouped-calls.ts";
 import { SESSIONS } from "./sessions.ts";
 import { STANDBY } from "./standby.ts";
 
@@ -16,6 +17,7 @@ import { STANDBY } from "./standby.ts";
 export const REMOVALS: readonly Removal[] = [
   ...ENGINE,
   ...SESSIONS,
+  ...GROUPED_CALLS,
   ...IDLE_GROUPS,
   ...FAULTY_MACHINES,
   ...ROWS,

@@ -15,6 +15,7 @@ import {
   encodeClientFrames,
   encodeClientHello,
 } from "./codec/client-frame.ts";
+import { GROUPED_CALLS } from "./codec/tags.ts";
 import { CloseCode, toRefusal } from "./handshake.ts";
 import { countRequestBytes } from "./request-bytes.ts";
 import { createTurnWriter, TURN_MESSAGE_BYTES_MAX, type TurnWriter } from "./turn-writer.ts";
@@ -72,6 +73,7 @@ class DialledConnection implements Connection {
   #framesBeforeOpen: ClientFrame[] = [];
   /** Null until the replica's hello has arrived. */
   #writer: TurnWriter<ClientFrame> | null = null;
+  #groupsCalls = false;
   #isEnded = false;
   #cancelHelloTimeout: () => void = () => undefined;
 
@@ -148,6 +150,7 @@ class DialledConnection implements Connection {
   #receiveFrames(frames: readonly ServerFrame[]): void {
     for (const frame of frames) {
       if (this.#isEnded) return;
+      if (frame.kind === "leaders") this.#groupsCalls = frame.features?.includes(GROUPED_CALLS) === true;
       this.#events.received(frame);
     }
   }
@@ -174,7 +177,7 @@ class DialledConnection implements Connection {
     this.#writer = createTurnWriter<ClientFrame>({
       clock,
       socket,
-      encode: encodeClientFrames,
+      encode: (frames) => encodeClientFrames(frames, this.#groupsCalls),
       messageBytesMax: TURN_MESSAGE_BYTES_MAX,
       // The client itself limits what it sends. On a new connection, it would have to send the same
       // calls again.

@@ -139,7 +139,14 @@ function clientFrames(): readonly Uint8Array[] {
     { kind: "ping", id: 12 },
     { kind: "node-request", id: 13, topic: "map", content: bytes },
   ];
-  return [...frames.map((frame) => encodeClientFrames([frame])), encodeClientFrames(frames)];
+  const puts = [14, 15, 16].map((id) => call(id, KV_NAME, command.encode(put)));
+  const single = frames.map((frame) => encodeClientFrames([frame]));
+  return [
+    ...single,
+    encodeClientFrames(frames),
+    encodeClientFrames(puts, true),
+    encodeClientFrames([...frames, ...puts], true),
+  ];
 }
 
 /** Frames as a node sends them to another one. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
 import { CloseCode, guardClient } from "@quorate/net";
-import { decodeClientFrames, decodeClientHello, encodeServerFrames } from "@quorate/net/codec";
+import { decodeClientFrames, decodeClientHello, encodeClientFrames, encodeServerFrames } from "@quorate/net/codec";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { OPENINGS_MAX, REPEATED_ID_MIN } from "../../../packages/net/src/server/client-guard.ts";
 import { frameOf, GARBAGE, ignore, ScriptedClient } from "../scripted-socket.ts";
@@ -227,4 +227,19 @@ test("refusals are sent up to the limit of the queue, and beyond it the client i
   const { client } = setUp();
   for (client.queuedBytes of [100, 101]) client.say(frameOf("members", client.queuedBytes));
   assert.deepEqual([client.takeShort(), client.ends], [["100 DENIED"], [CloseCode.slow]]);
+});
+
+test("the rights are checked for each of the calls that share an item", () => {
+  const findRefusal = ({ command }) => (command?.[0] === 3 ? { message: "forbidden" } : null);
+  const { client, takeIds, grant } = setUp({ findRefusal });
+  client.say(opening(1));
+  grant(1);
+  takeIds();
+  const calls = [2, 3, 4].map((id) => frameOf("call", id, { session: 4, number: id, command: Uint8Array.of(id) }));
+  client.receive(encodeClientFrames(calls, true));
+  assert.deepEqual(takeIds(), ["2 4"]);
+  assert.deepEqual(
+    client.take().map(({ id, code }) => [id, code]),
+    [[3, "DENIED"]],
+  );
 });

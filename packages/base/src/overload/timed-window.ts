@@ -35,8 +35,10 @@ export interface Ticket {
   /** Since when the work in flight has been under way: the last answer, or the end of an idle time. */
   readonly busySinceMs: number;
   readonly allowanceMs: number;
-  readonly count: number;
-  readonly bytes: number;
+  count: number;
+  bytes: number;
+  /** The requests that share it, and have not left it. */
+  holderCount: number;
   /** The totals of all that was answered before it was sent. */
   readonly countBefore: number;
   readonly bytesBefore: number;
@@ -44,8 +46,8 @@ export interface Ticket {
   readonly countMax: number;
   readonly bytesMax: number;
   /** Whether no less could have been in flight. */
-  readonly isMinimal: boolean;
-  readonly hasFilledWindow: boolean;
+  isMinimal: boolean;
+  hasFilledWindow: boolean;
   isCounted: boolean;
   next: Ticket | null;
 }
@@ -104,27 +106,45 @@ export class TimedWindow {
   /** `end` must be called once for the ticket. */
   send(count: number, bytes: number, sentMs: number, allowanceMs: number = this.#settings.allowanceMs): Ticket {
     if (this.#first === null) this.#busySinceMs = sentMs;
-    this.#count += count;
-    this.#bytes += bytes;
     const ticket = {
       sentMs,
       busySinceMs: this.#busySinceMs,
       allowanceMs,
-      count,
-      bytes,
+      count: 0,
+      bytes: 0,
+      holderCount: 0,
       countBefore: this.#answeredCount,
       bytesBefore: this.#answeredBytes,
-      countMax: Math.max(this.#countMax, this.#count - count),
-      bytesMax: Math.max(this.#bytesMax, this.#bytes - bytes),
-      isMinimal: this.#count === 1 || (this.#count <= this.#settings.countMin && this.#bytes <= BYTES_MIN),
-      hasFilledWindow: this.#count >= this.#countMax || this.#bytes >= this.#bytesMax,
+      countMax: Math.max(this.#countMax, this.#count),
+      bytesMax: Math.max(this.#bytesMax, this.#bytes),
+      isMinimal: false,
+      hasFilledWindow: false,
       isCounted: true,
       next: null,
     };
     if (this.#first === null) this.#first = ticket;
     else this.#last!.next = ticket;
     this.#last = ticket;
+    this.share(ticket, count, bytes);
     return ticket;
+  }
+
+  /** Adds a holder to a ticket. No later ticket may have ended, because that may have freed this one. */
+  share(ticket: Ticket, count: number, bytes: number): void {
+    this.#count += count;
+    this.#bytes += bytes;
+    ticket.count += count;
+    ticket.bytes += bytes;
+    ticket.holderCount += 1;
+    ticket.isMinimal = this.#count === 1 || (this.#count <= this.#settings.countMin && this.#bytes <= BYTES_MIN);
+    ticket.hasFilledWindow = this.#count >= this.#countMax || this.#bytes >= this.#bytesMax;
+  }
+
+  /** Removes one of several holders of a ticket. Returns false for the last one, which must call `end`. */
+  leave(ticket: Ticket): boolean {
+    if (ticket.holderCount === 1) return false;
+    ticket.holderCount -= 1;
+    return true;
   }
 
   /** A quick answer also frees the room of the tickets that are more than twice as old: they are slow by themselves. */

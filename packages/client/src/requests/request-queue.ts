@@ -265,14 +265,22 @@ export class RequestQueue<R extends Queued<R>> {
     if (work === "begins") this.#newWork.sentMs = nowMs;
   }
 
+  /** Like `noteSent`, for a request without an origin that shares the ticket of `other` (see `CallGroup`). */
+  noteSentWith({ content, place }: R, other: R): void {
+    const ticket = other.place!.ticket!;
+    this.#window.share(ticket, 1, content.bytes.length);
+    place!.ticket = ticket;
+  }
+
   /** Frees capacity, because the request has ended, or will wait again. */
   returnTickets(place: Place<R>, how: TicketEnd): void {
     const { ticket, flowTicket } = place;
     if (ticket === null) return;
+    place.ticket = null;
+    if (this.#window.leave(ticket)) return;
     const nowMs = this.#clock.nowMs();
     this.#window.end(ticket, nowMs, how);
     if (flowTicket !== null) place.flow.window!.end(flowTicket, nowMs, how);
-    place.ticket = null;
     if (how !== "answered") return;
     this.#answeredMs = nowMs;
     if (this.#probeCount > 0 && nowMs - ticket.sentMs <= this.#window.targetMs) this.#probeCount = 0;

@@ -34,6 +34,7 @@ import type { NoAnswerReport } from "../connections/report.ts";
 import type { ClientLimits } from "../limits.ts";
 import { FINAL_CODES } from "../retry/final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
+import { CallGroup, mayBeGrouped } from "./call-group.ts";
 import { CallOrder } from "./call-order.ts";
 import { CongestionWindow } from "./congestion-window.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -108,6 +109,9 @@ export class Requests implements RequestOwner {
     () => this.#options.wakeAt(0),
     (link) => this.#passesOn(link),
   );
+  /** The group that further calls of this turn may join. */
+  #openGroup: CallGroup | null = null;
+  #awaitsEndOfTurn = false;
   /** The requests of the lane `call` in the state `sent`. */
   #sentCalls = 0;
   /** How many results the log keeps. It limits new calls. */
@@ -321,6 +325,7 @@ export class Requests implements RequestOwner {
     const from = request.state;
     if (!TRANSITIONS[from].includes(to)) return this.#failBroken(request, `it went from "${from}" to "${to}"`);
     request.state = to;
+    if (from === "sent") this.#openGroup = null;
     if (from === "pending") this.#pending.delete(request.serial);
     if (to === "pending") this.#pending.set(request.serial, request);
     if (from === "queued" && request.lane === "read") this.#queuedReads -= 1;
@@ -378,11 +383,41 @@ export class Requests implements RequestOwner {
   }
 
   #startCall(request: Request, nowMs: number): void {
-    const session = this.#callQueue.join(request) ? this.#options.session() : null;
+    const mayPass = this.#callQueue.join(request);
+    if (mayPass && this.#sendInGroup(request)) return;
+    const session = mayPass ? this.#options.session() : null;
     const link = session === null ? null : this.#chooseLinkForNewCall(session);
-    if (link !== null) return this.#sendNewCall(request, session!, link, nowMs);
-    this.#enqueue(request, this.#callQueue);
-    this.#sendCalls();
+    if (link === null) {
+      this.#enqueue(request, this.#callQueue);
+      return this.#sendCalls();
+    }
+    this.#sendNewCall(request, session!, link, nowMs);
+    if (this.#sentCalls > 1 && this.group === 1 && request.state === "sent" && mayBeGrouped(request))
+      this.#openGroupWith(new CallGroup(request, session!, link));
+  }
+
+  #openGroupWith(group: CallGroup): void {
+    this.#openGroup = group;
+    if (this.#awaitsEndOfTurn) return;
+    this.#awaitsEndOfTurn = true;
+    this.#options.clock.endOfTurn(() => {
+      this.#awaitsEndOfTurn = false;
+      this.#openGroup = null;
+    });
+  }
+
+  /** Returns false if a new call cannot join the open group. */
+  #sendInGroup(request: Request): boolean {
+    const group = this.#openGroup;
+    if (group === null) return false;
+    const { first, session, link } = group;
+    if (!this.#hasCapacity(session) || link.isFull || !this.#order.mayStart(link, session)) return false;
+    if (!group.take(request)) return false;
+    request.session = session;
+    request.number = session.nextNumber();
+    this.#callQueue.noteSentWith(request, first);
+    this.#send(request, link);
+    return true;
   }
 
   #startRead(request: Request, responder: "leader" | "any"): void {
@@ -442,13 +477,16 @@ export class Requests implements RequestOwner {
   /** Returns null if no call can be sent now. The next attempt is then planned. */
   #chooseLinkForNewCall(session: Session): Link | null {
     // The next reply frees a number, and capacity in the windows.
-    if (!session.canStartCall) return null;
-    if (!this.#logWindow.admits(this.#sentCalls) || !this.#nodeWindow.admits(this.#sentCalls)) return null;
+    if (!this.#hasCapacity(session)) return null;
     const link = this.#options.links.calls.choose();
     if (link === null) this.#retryAfterPause();
     else if (link.isFull) this.#waitForTurn(link);
     else if (!awaitsClusterId(session, link) && this.#order.mayStart(link, session)) return link;
     return null;
+  }
+
+  #hasCapacity(session: Session): boolean {
+    return session.canStartCall && this.#logWindow.admits(this.#sentCalls) && this.#nodeWindow.admits(this.#sentCalls);
   }
 
   #sendNewCall(request: Request, session: Session, link: Link, nowMs: number): void {

@@ -13,6 +13,7 @@ import {
   VALUES_MAX,
 } from "@quorate/base";
 import {
+  type CallFrame,
   type ClientFrame,
   DIRECT_ROUTE,
   type GroupLeader,
@@ -37,6 +38,7 @@ import {
   readText,
   readWord,
 } from "./check.ts";
+import { countGroupable, decodeCalls, encodeCalls, GROUPED_CALLS_MAX } from "./grouped-calls.ts";
 import { readReasonInWords } from "./reason-in-words.ts";
 import { decodeStatus, encodeStatus } from "./status.ts";
 import { ClientTag, MEMBER_ACTIONS, OUTCOMES, READ_LEVELS, ServerTag } from "./tags.ts";
@@ -174,16 +176,28 @@ function encodeClientItem(frame: ClientFrame): Item {
  * A route item says to which group the requests after it go, and whether the node may pass them on
  * to the leader. Before the first route item, the route is {@link DIRECT_ROUTE}, so a message
  * has none if all its requests have this route.
+ *
+ * @param groupsCalls - whether the node has announced `GROUPED_CALLS`.
  */
-export function encodeClientFrames(frames: readonly ClientFrame[]): Uint8Array {
+export function encodeClientFrames(frames: readonly ClientFrame[], groupsCalls: boolean = false): Uint8Array {
   const items: Item[] = [];
   let route = DIRECT_ROUTE;
-  for (const frame of frames) {
+  let groupableCount = groupsCalls ? GROUPED_CALLS_MAX : 0;
+  for (let index = 0; index < frames.length;) {
+    const frame = frames[index]!;
     if ("group" in frame && (frame.group !== route.group || frame.passOn !== route.passOn)) {
       items.push([ClientTag.route, frame.group, frame.passOn]);
       route = frame;
     }
-    items.push(encodeClientItem(frame));
+    const count = countGroupable(frames, index, groupableCount);
+    if (count < 2) {
+      items.push(encodeClientItem(frame));
+      index += 1;
+    } else {
+      items.push(encodeCalls(frames.slice(index, index + count) as CallFrame[]));
+      index += count;
+      groupableCount -= count;
+    }
   }
   return encodeFrame(items);
 }
@@ -201,9 +215,14 @@ export function decodeClientFrames(message: Uint8Array): readonly ClientFrame[] 
 function decodeClientItems(items: readonly Item[]): ClientFrame[] {
   const frames: ClientFrame[] = [];
   let route = DIRECT_ROUTE;
+  let groupableCount = GROUPED_CALLS_MAX;
   for (const item of items) {
     if (item[0] === ClientTag.route) route = decodeRoute(item);
-    else frames.push(decodeClientItem(item, route));
+    else if (item[0] === ClientTag.calls) {
+      const calls = decodeCalls(item, route, groupableCount);
+      groupableCount -= calls.length;
+      for (const call of calls) frames.push(call);
+    } else frames.push(decodeClientItem(item, route));
   }
   return frames;
 }
@@ -512,7 +531,13 @@ export type CallOrReply = Extract<ClientFrame | ServerFrame, { kind: "call" | "r
  */
 export function copyFrame(frame: CallOrReply): CallOrReply {
   if (frame.kind === "reply")
-    return decodeServerItem(encodeServerItem({ ...frame, bytes: new Uint8Array(frame.bytes) })) as CallOrReply;
+    return decodeServerItem(withPayload(encodeServerItem(frame), new Uint8Array(frame.bytes))) as CallOrReply;
   const command = copyOf(plainBytes(frame.command), 0, frame.command.length);
-  return decodeClientItem(encodeClientItem({ ...frame, command }), frame) as CallOrReply;
+  return decodeClientItem(withPayload(encodeClientItem(frame), command), frame) as CallOrReply;
+}
+
+/** Replaces the last field of a new item. Spreading a frame would cost more than the rest of its copy. */
+function withPayload(item: Item, bytes: Uint8Array): Item {
+  (item as unknown as unknown[])[item.length - 1] = bytes;
+  return item;
 }

@@ -61,6 +61,8 @@ export const ClientTag = {
   /** Says to which group the requests after it go, and whether to pass them on to the leader. */
   route: 11,
   nodeRequest: 12,
+  /** Stands for several consecutive calls. */
+  calls: 14,
 } as const;
 
 /** Kinds of items in a frame to a client. */
@@ -84,8 +86,11 @@ export const ServerTag = {
   features: 14,
 } as const;
 
+/** The feature of a node that understands `ClientTag.calls`. */
+export const GROUPED_CALLS = "grouped-calls";
+
 /** What this node announces to clients. A node closes the connection at a tag that it does not know. */
-export const NODE_FEATURES: readonly string[] = [];
+export const NODE_FEATURES: readonly string[] = [GROUPED_CALLS];
 
 /**
  * Kinds of log entries. Frames do not contain these words, but their indexes in this list. The same

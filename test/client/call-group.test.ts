@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CLIENT_LIMITS } from "@quorate/client";
+import { clientWithSession, NO_BYTES, track } from "./scripted-nodes.ts";
+
+const numbersOf = (frames) => frames.map(({ number }) => number);
+
+test("each call of a turn has its own result, error, deadline and signal", async () => {
+  const { clock, node, call } = await clientWithSession();
+  node.answersPings = true;
+  const controller = new AbortController();
+  const calls = [call(), call(), call(), call({ signal: controller.signal }), call(), call({ timeoutMs: 50 })];
+  const frames = node.sent("call");
+  controller.abort();
+  node.reply(frames[4], Uint8Array.of(5));
+  node.refuse(frames[2], "REFUSED", { settled: true });
+  node.reply(frames[0], Uint8Array.of(1));
+  await clock.pass(50);
+  assert.deepEqual(
+    calls.map(({ state, value }) => value?.bytes[0] ?? state),
+    [1, "pending", "REFUSED not-applied", "ABORTED unknown", 5, "DEADLINE unknown"],
+  );
+});
+
+test("the calls of a turn keep their order among reads and calls with other options", async () => {
+  const { node, call, read } = await clientWithSession();
+  const before = node.frames.length;
+  for (const start of [call, call, call, read, call, () => call({ timeoutMs: 50 }), call]) start();
+  assert.deepEqual(
+    node.frames.slice(before).map((frame) => ("number" in frame ? frame.number : frame.kind)),
+    [1, 2, 3, "read", 4, 5, 6],
+  );
+});
+
+test("after a lost connection, only the unanswered calls of a turn are sent again", async () => {
+  const { clock, node, call, reconnect } = await clientWithSession();
+  for (let count = 0; count < 5; count++) call();
+  node.reply(node.sent("call")[2]);
+  const next = await reconnect();
+  await clock.pass(CLIENT_LIMITS.retryMsMax);
+  assert.deepEqual(numbersOf(next.sent("call")), [1, 2, 4, 5]);
+});
+
+test("a call does not join calls that were answered earlier in its turn", async () => {
+  const { clock, node, call } = await clientWithSession();
+  const calls = [call(), call()];
+  for (const frame of node.sent("call")) node.reply(frame);
+  calls.push(call());
+  node.reply(node.last("call"));
+  await clock.settle();
+  assert.deepEqual(new Set(calls.map(({ state }) => state)), new Set(["done"]));
+});
+
+test("a call does not join those of an earlier turn, because the session may have expired since", async () => {
+  const { clock, node, call } = await clientWithSession();
+  call({ timeoutMs: 0 });
+  call({ timeoutMs: 0 });
+  await clock.settle();
+  clock.freeze(60_000);
+  call({ timeoutMs: 0 });
+  assert.equal(node.sent("call").length, 2);
+});
+
+for (const { what, limits, queuedBytes, expected } of [
+  { what: "the window of the session", limits: { windowMax: 5 }, queuedBytes: 0, expected: 5 },
+  { what: "a full connection", limits: {}, queuedBytes: CLIENT_LIMITS.queuedBytesMax, expected: 3 },
+]) {
+  test(`the calls of a turn stop at ${what}`, async () => {
+    const { node, call } = await clientWithSession({ limits });
+    for (let count = 0; count < 3; count++) call();
+    node.queuedBytes = queuedBytes;
+    for (let count = 0; count < 10; count++) call();
+    assert.equal(node.sent("call").length, expected);
+  });
+}
+
+test("each call of a turn counts towards the window, until the calls that share its ticket have ended", async () => {
+  const { clock, client, node } = await clientWithSession();
+  const send = () => Array.from({ length: 8 }, () => track(client.call("kv", new Uint8Array(64 << 10))));
+  for (let round = 0; round < 2; round++) {
+    const before = node.sent("call").length;
+    const calls = send();
+    if (round === 0) assert.equal(node.sent("call").length, 4, "the first window has 256 KiB");
+    for (let index = before; index < before + calls.length; index++) node.reply(node.sent("call")[index], NO_BYTES);
+    await clock.settle();
+    assert.ok(calls.every(({ state }) => state === "done"));
+  }
+});
