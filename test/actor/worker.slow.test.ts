@@ -210,6 +210,13 @@ test("an owner that other callers keep busy is not replaced for a caller that ca
   await failing;
 });
 
+test("the code and data of a handler's refusal reach the caller", async (t) => {
+  const refused = { code: "SOLD_OUT", data: { next: new Date(0) } };
+  const { startWorker, startCaller } = await setUp(t, { handle: () => refuse("x".repeat(2_000), refused) });
+  await startWorker("a");
+  await assert.rejects(startCaller().call(1), { code: "REFUSED", refused });
+});
+
 test("a handler's refusal reaches the caller with its reason first, and is no error of the worker", async (t) => {
   const { startWorker, startCaller, errors } = await setUp(t, { handle: () => refuse("sold out") });
   await startWorker("a");

@@ -22,7 +22,7 @@ export type {
 } from "./definitions/room-types.ts";
 export { isPlainObject } from "./definitions/checks.ts";
 export { boundsOf, MISSING, range, type TableBounds, type TableRange } from "./definitions/markers.ts";
-export { checksNothing, type Schema, typed, validate } from "./definitions/schema.ts";
+export { checksNothing, type Schema, typed, validate } from "@quorate/base";
 export { table, type TableDefinition } from "./definitions/table.ts";
 export { appMachine, type AppMachineDefinition, appProtocol } from "./machines/app-machine.ts";
 export { TIMER_RETRY_MS } from "./machines/deployed-rooms.ts";

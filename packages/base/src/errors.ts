@@ -158,6 +158,17 @@ export function nameRequest({ session, number, group }: RequestId): string {
 /** Numbers and names from the error message, for programs to read. */
 export type Detail = Readonly<Record<string, string | number>>;
 
+/** What was passed to `refuse` besides the reason. */
+export interface Refusal {
+  /** For the caller's program: 1 to 64 letters, digits and `_.-`. */
+  readonly code: string;
+  /** Any value that `encodeCbor` supports, with up to 400 encoded bytes. */
+  readonly data?: unknown;
+}
+
+/** A hidden key of a `Detail`, so that an error which is reworded with the same `detail` keeps its refusal. */
+export const REFUSAL_OF_DETAIL: unique symbol = /* @__PURE__ */ Symbol.for("quorate.refusal-of-detail");
+
 /** Ends the message of a request whose outcome is unknown. */
 export const SETTLE_HINT = "Whether it was applied is not known yet: settle() asks the log.";
 
@@ -179,6 +190,8 @@ export class QuorateError extends Error {
   readonly request: RequestId | null;
   /** Numbers and names from the message, for programs to read. */
   readonly detail: Detail;
+  /** With `REFUSED`: the code and data that were passed to `refuse`, if any. */
+  declare readonly refused?: Refusal;
 
   /** @param reason - by default, that of `cause`. It is dropped if it belongs to another code. */
   constructor(
@@ -200,6 +213,8 @@ export class QuorateError extends Error {
     this.outcome = outcome;
     this.request = request;
     this.detail = detail;
+    const refusal = (detail as { readonly [REFUSAL_OF_DETAIL]?: Refusal } | null)?.[REFUSAL_OF_DETAIL];
+    if (refusal !== undefined) this.refused = refusal;
   }
 
   static {

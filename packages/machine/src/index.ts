@@ -23,7 +23,9 @@ export {
   type Clock,
   type Codec,
   type Code,
+  type Refusal,
   type RequestId,
+  type Schema,
   type LeaseClock,
   type LiteralHint,
   type Literals,
@@ -56,6 +58,16 @@ export type {
   RoomTarget,
   RoomView,
 } from "./reducer/definition.ts";
+export type {
+  AnyResult,
+  ArgumentOf,
+  CommandHandlers,
+  NamedMessage,
+  NamedMessages,
+  NamedParts,
+  QueryHandlers,
+} from "./reducer/named-types.ts";
+export type { CommandVersions, InferredMachine, ReducerArgument } from "./reducer/reducer-argument.ts";
 export { fromReducer } from "./reducer/from-reducer.ts";
 export {
   type OpenResult,

@@ -50,7 +50,9 @@ export {
   type LeaseTime,
   type DueKey,
 } from "@quorate/base";
-export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
+export type { DeclaredReplies, Exact, FieldOf, IfReplying, Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
+export { namesOf } from "./reducer/named-handlers.ts";
+export type { NamedMethod, NamedMethods } from "./reducer/named-types.ts";
 export { SESSION_LIMITS } from "./session/limits.ts";
 export { machineAddress } from "./contract/versions.ts";
 export { PARTICIPANT } from "./contract/participant.ts";
@@ -97,13 +99,15 @@ export type { WatchCallOptions } from "./contract/caller.ts";
 export { corruptImage, readWholeImage } from "./contract/record-image.ts";
 export {
   clipReason,
+  copyRefusalData,
   findRefusal,
   findUnreadiness,
   notReady,
   reasonInMessage,
-  refusedError,
+  repeatRefusal,
   STALE,
 } from "./contract/refuse.ts";
+export { refusalTextOf, refusalTextOfError, refusedError, splitRefusal } from "./contract/refusal-text.ts";
 export type { LocalReducer } from "./reducer/local-reducer.ts";
 export { machinesOf } from "./compose/compose.ts";
 export type { ActiveMachines } from "./step/active-machines.ts";

@@ -12,6 +12,8 @@ import {
   type Caller,
   type CallOptions,
   type DeclaredReplies,
+  type NamedMethods,
+  namesOf,
   type IfReplying,
   machineAddress,
   type MachineCallOptions,
@@ -38,6 +40,7 @@ import {
   type RequestArguments,
 } from "./machine-client.ts";
 import { type Listing, listRooms } from "./room-pages.ts";
+import { addNamedMethods } from "./named-methods.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 import { misuse } from "./transactions/arguments.ts";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
@@ -105,11 +108,15 @@ export interface KeyedClient<State, Command, Result, Query, Answer> {
   watchAll(options?: WatchAllOptions): RoomsWatch<State>;
 }
 
-/** A {@link KeyedClient}, whose rooms also have `DeclaredReplies` if the machine uses `WithReply`. */
+/** A {@link KeyedClient}, whose rooms have a method for each named command and query, and `DeclaredReplies` if the machine uses `WithReply`. */
 export type KeyedClientOf<State, Command, Result, Query, Answer> = IfReplying<
   Command | Query,
   {
-    at(key: string): DeclaredReplies<Command, Result, Query, Answer> & KeyClient<State, Command, Result, Query, Answer>;
+    at(
+      key: string,
+    ): DeclaredReplies<Command, Result, Query, Answer> &
+      NamedMethods<Command, Query> &
+      KeyClient<State, Command, Result, Query, Answer>;
   }
 > &
   KeyedClient<State, Command, Result, Query, Answer>;
@@ -156,6 +163,7 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
 ): KeyedClientOf<State, Command, Result, Query, Answer> {
   const { name, reducer } = definition;
   const endsWithClient = reducer?.sessionEnded !== undefined;
+  const hasNames = Object.values(namesOf(definition)).flat().length > 0;
   const typedClient = (caller: Caller): MachineClient<Shape> => machineClient(caller, withAllQueries(definition));
   type Shape = FullKeyedShape<State, Command, Result, Query, Answer>;
   async function* list(
@@ -202,7 +210,7 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
         [WATCH_QUERY]: (query, options) => watchRoomQuery(caller, definition, key, query as Query, options),
         location: (...values) => groups.locate(name, key, ...values),
       };
-      return handle;
+      return hasNames ? addNamedMethods(handle, definition) : handle;
     },
     async *keys(...values) {
       for await (const [key] of list("keys", values)) yield key;

@@ -9,11 +9,13 @@ import {
   machineAddress,
   type MachineCallOptions,
   type MachineDefinition,
+  type NamedMethods,
   type ReadOptions,
   type Reply,
   type Shape,
   withSortedFields,
 } from "@quorate/machine";
+import { addNamedMethods } from "./named-methods.ts";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
 import { encodeWithKey, explainOldLog } from "./idempotent-call.ts";
 
@@ -66,11 +68,12 @@ export interface MachineClient<S extends Shape> {
   watch(...request: RequestArguments<S["watch"] | WatchRequest<S>, CallOptions>): AsyncIterable<S["event"]>;
 }
 
-/** A {@link MachineClient}, which also has `DeclaredReplies` if the machine uses `WithReply`. */
+/** A {@link MachineClient}, with a method for each named command and query, and `DeclaredReplies` if the machine uses `WithReply`. */
 export type MachineClientOf<S extends Shape> = IfReplying<
   S["command"] | S["query"],
   DeclaredReplies<S["command"], S["result"], S["query"], S["answer"]>
 > &
+  NamedMethods<S["command"], S["query"]> &
   MachineClient<S>;
 
 /** Creates a typed client of the state machine that `definition` defines. */
@@ -129,6 +132,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
       const read = prepare(name, "query", () => codecs.query.encode(query));
       for await (const bytes of watchAnswers(caller, name, { read }, options)) yield codecs.answer.decode(bytes);
     };
+    addNamedMethods(client, definition);
   }
   return client as MachineClientOf<S>;
 }

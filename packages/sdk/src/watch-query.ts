@@ -24,7 +24,7 @@ export interface QueryTarget<Query, Answer> {
 const ARGUMENTS: argument.Signature = {
   target: (target) =>
     (target as WatchesQueries | null | undefined)?.[WATCH_QUERY] === undefined
-      ? "q.machine(reducer) or q.keyed(rooms).at(key), for a machine made by fromReducer"
+      ? "q.machine(reducer), q.keyed(rooms).at(key) or one of their named queries, for a machine made by fromReducer"
       : "",
   query: argument.anything,
   options: argument.options(CALL_OPTIONS),
@@ -37,7 +37,7 @@ const ARGUMENTS: argument.Signature = {
  * It continues after lost connections, elections and moves, and ends when you leave the loop. There is no time limit
  * unless `options.timeoutMs` sets one.
  *
- * @throws QuorateError `BAD_COMMAND` if the query throws, and `TOO_LARGE` for an answer above 4 MiB.
+ * @throws QuorateError `REFUSED` if a named query calls `refuse`, `BAD_COMMAND` if a query throws, and `TOO_LARGE` for an answer above 4 MiB.
  * @example
  * ```ts
  * import { connect, fromReducer, watchQuery } from "quorate";
@@ -46,19 +46,28 @@ const ARGUMENTS: argument.Signature = {
  *   name: "stock",
  *   version: 1,
  *   initial: 0,
- *   apply: (count, add: number) => [count + add, null],
- *   query: (count, wanted: number) => count >= wanted,
+ *   commands: { add: (count, amount: number) => [count + amount, null] },
+ *   queries: { has: (count, wanted: number) => count >= wanted },
  * });
- * for await (const hasTen of watchQuery(connect().machine(stock), 10)) console.log(hasTen);
+ * for await (const hasTen of watchQuery(connect().machine(stock).has, 10)) console.log(hasTen);
  * ```
  */
+export function watchQuery<Argument, Answer>(
+  method: (argument: Argument) => Promise<Answer>,
+  argument: Uninferred<Argument>,
+  options?: CallOptions,
+): AsyncIterable<Answer>;
+/** Follows a named query that has no argument. */
+export function watchQuery<Answer>(method: () => Promise<Answer>): AsyncIterable<Answer>;
+/** Follows the answer to any query of `target`. */
 export function watchQuery<Query, Answer, const Sent extends Uninferred<Query>>(
   target: QueryTarget<Query, Answer>,
   query: Sent,
   options?: CallOptions,
-): AsyncIterable<Sent extends Replying<Query> ? ReplyTo<Query, Sent, Answer> : Answer> {
+): AsyncIterable<Sent extends Replying<Query> ? ReplyTo<Query, Sent, Answer> : Answer>;
+export function watchQuery(target: unknown, query?: unknown, options?: CallOptions): AsyncIterable<unknown> {
   argument.checkArguments("watchQuery", ARGUMENTS, arguments);
-  return (target as WatchesQueries)[WATCH_QUERY]!(query ?? null, options) as AsyncIterable<never>;
+  return (target as WatchesQueries)[WATCH_QUERY]!(typeof target === "function" ? query : (query ?? null), options);
 }
 
 /** Yields the encoded answers, without repetitions. */

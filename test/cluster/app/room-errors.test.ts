@@ -45,6 +45,24 @@ test("errors of calls, queries and transactions name the room", async (t) => {
   await assert.rejects(cart.deny(reason), ({ message }) => message.startsWith(reason));
 });
 
+test("the code and data of a refusal reach the caller of a method, a query or a transaction", async (t) => {
+  const deny = (c, code) => refuse("too late", { code, data: c.state.items });
+  const shelves = room({
+    name: "shelves",
+    state: { items: [{ cents: 5n }] },
+    methods: { deny },
+    queries: { peek: deny },
+  });
+  const { q } = await startApp(t, { shelves });
+  const shelf = q.room(shelves).at("a");
+  const refused = { code: "LATE", data: [{ cents: 5n }] };
+  for (const call of [shelf.deny, shelf.peek, (code) => q.transact((tx) => tx.room(shelves).at("a").deny(code))]) {
+    const error = await errorOf(call("LATE"));
+    assert.deepEqual([error.code, error.detail.reason, error.refused], ["REFUSED", "too late", refused]);
+  }
+  assert.equal((await errorOf(shelf.deny("no spaces"))).code, "MACHINE_FAULT");
+});
+
 test("an unknown outcome names the room, and can be settled", async (t) => {
   const { q, cluster } = await startApp(t, { carts });
   const limit = { timeoutMs: 500 };

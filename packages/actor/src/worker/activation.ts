@@ -1,6 +1,6 @@
 import { decodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/base";
 import { limitWait } from "@quorate/client";
-import { findRefusal } from "@quorate/machine";
+import { refusalTextOf } from "@quorate/machine";
 import { type ActorContext, type AnyActor, encodeValue, nameActor } from "../definition.ts";
 import { findResult } from "../machine/results.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
@@ -145,7 +145,7 @@ export class Activation {
         if (lost?.aborted === true) return undefined as never;
         return await run({ key: this.#key, token: ownership.token, signal: stop.signal });
       } catch (cause) {
-        const refusal = name === "handle" ? findRefusal(cause) : null;
+        const refusal = name === "handle" ? this.#describeRefusal(cause) : null;
         if (refusal !== null) throw new QuorateError("REFUSED", "not-applied", refusal);
         const error = this.#failure(name, `threw: ${reasonOf(cause)}`, cause);
         throw stop.signal.aborted ? error : this.#report(error);
@@ -160,6 +160,14 @@ export class Activation {
       if (code === "DEADLINE") ownership.abandon();
       return error;
     });
+  }
+
+  #describeRefusal(thrown: unknown): string | null {
+    try {
+      return refusalTextOf(thrown);
+    } catch (invalid) {
+      throw this.#report(this.#failure("handle", `threw: ${reasonOf(invalid)}`, invalid));
+    }
   }
 
   #failure(functionName: string, what: string, cause?: unknown): QuorateError {

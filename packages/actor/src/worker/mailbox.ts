@@ -213,5 +213,7 @@ function errorReply(error: unknown, mayHaveSent: boolean): CallReply {
   const { code, outcome } =
     error instanceof QuorateError ? error : ({ code: "ASSERTION", outcome: "unknown" } as const);
   const mayBeSaved = mayHaveSent && outcome !== "not-applied";
-  return { kind: mayTryAgain(error) ? "retry" : "failed", code, reason: reasonOf(error), mayBeSaved };
+  // The text of a refusal must stay whole, because it ends with the code and data.
+  const reason = code === "REFUSED" ? (error as QuorateError).message : reasonOf(error);
+  return { kind: mayTryAgain(error) ? "retry" : "failed", code, reason, mayBeSaved };
 }

@@ -1,5 +1,5 @@
 import { checkDefinition } from "./checks.ts";
-import { isSchema, type Schema } from "./schema.ts";
+import { isSchema, type Schema } from "@quorate/base";
 
 /** What {@link queue} returns. */
 export interface QueueDefinition<Data> {

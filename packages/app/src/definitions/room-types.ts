@@ -1,6 +1,6 @@
 /** The types of `room`: the contexts of its functions, and what is inferred from them. */
 import type { DeferredQueue, QueueDefinition } from "./queue.ts";
-import type { Schema } from "./schema.ts";
+import type { Schema } from "@quorate/base";
 
 /** An old state, whose type the program no longer has. */
 // oxlint-disable-next-line typescript/no-explicit-any

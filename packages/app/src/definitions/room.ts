@@ -1,4 +1,4 @@
-import { argument, QuorateError, type Uninferred } from "@quorate/base";
+import { argument, isSchema, QuorateError, type Schema, type Uninferred } from "@quorate/base";
 import { checkDefinition, isPlainObject } from "./checks.ts";
 import type {
   AnyRoom,
@@ -10,7 +10,6 @@ import type {
   Untyped,
   RoomCalls,
 } from "./room-types.ts";
-import { isSchema, type Schema } from "./schema.ts";
 
 const FIELDS = ["name", "state", "input", "methods", "queries", "timer", "migrations"];
 const RESERVED = ["id", "read", "watch", "then"];

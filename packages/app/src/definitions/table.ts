@@ -1,7 +1,6 @@
-import { argument } from "@quorate/base";
+import { argument, isSchema, type Schema } from "@quorate/base";
 import { checkDefinition, isPlainObject } from "./checks.ts";
 import type { Untyped } from "./room-types.ts";
-import { isSchema, type Schema } from "./schema.ts";
 
 const FIELDS_MAX = 4;
 const NAMED_MAX = 32;

@@ -1,7 +1,7 @@
 /** Checks an outcome against its room, and applies it. It runs no code of the application. */
 import { crc32c } from "@quorate/base";
 import type { LeaderView } from "@quorate/keyed";
-import { type CallRoom, notReady, refuse, STALE } from "@quorate/machine";
+import { type CallRoom, notReady, repeatRefusal, STALE } from "@quorate/machine";
 import {
   applyChange,
   baseOf,
@@ -39,7 +39,7 @@ export function applyOutcome(
   if (base !== null && base !== baseOf(stored)) throw STALE;
   if (deploy !== inForce.deploy) throw STALE;
   if (dateMs > (inForce.dateMs ?? 0)) throw STALE;
-  if (ending === "refusal") refuse(utf8Decoder.decode(value));
+  if (ending === "refusal") repeatRefusal(utf8Decoder.decode(value));
   if (ending === "not-ready") notReady(utf8Decoder.decode(value));
   if (ending === "fault") throw new Error(utf8Decoder.decode(value));
   for (const effect of effects) room.forward(...effect);

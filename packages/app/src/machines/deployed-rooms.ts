@@ -4,7 +4,7 @@ import type { DeployedCode } from "@quorate/keyed";
 import {
   CallRoom,
   expand,
-  findRefusal,
+  refusalTextOf,
   findUnreadiness,
   notReady,
   notReadyError,
@@ -75,7 +75,7 @@ function answerOf(take: () => unknown): AppAnswer {
   try {
     return { value: take() };
   } catch (error) {
-    const refusal = findRefusal(error);
+    const refusal = refusalTextOf(error);
     if (refusal === null) throw error;
     return { refusal };
   }

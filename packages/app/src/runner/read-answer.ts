@@ -1,11 +1,11 @@
 import { decodeCbor, QuorateError } from "@quorate/base";
-import { notReadyError, refuse } from "@quorate/machine";
+import { notReadyError, repeatRefusal } from "@quorate/machine";
 import type { ReadAnswer } from "./messages.ts";
 
 /** Returns the value of a read, or throws as its code would have in this process. */
 export function valueOfRead([ending, value]: ReadAnswer): unknown {
   if (typeof value !== "string") return decodeCbor(value);
-  if (ending === "refusal") refuse(value);
+  if (ending === "refusal") repeatRefusal(value);
   if (ending === "fault") throw new Error(value);
   throw ending === "not-ready"
     ? notReadyError(value)

@@ -17,7 +17,7 @@ import {
   Chunked,
   ChunkedEdit,
   expand,
-  findRefusal,
+  refusalTextOf,
   findUnreadiness,
   notReady,
   refuse,
@@ -264,7 +264,12 @@ export function requireDate(dateMs: number | null): number {
 }
 
 export function endingOf(error: unknown): readonly [ending: Ending, reason: string] {
-  const refusal = findRefusal(error);
+  let refusal: string | null;
+  try {
+    refusal = refusalTextOf(error);
+  } catch (invalid) {
+    return ["fault", reasonOf(invalid)];
+  }
   const lack = findUnreadiness(error);
   if (refusal !== null) return ["refusal", refusal];
   if (lack !== null) return ["not-ready", lack];

@@ -4,7 +4,7 @@ export { MISSING, range } from "../definitions/markers.ts";
 export { cached } from "../definitions/cached.ts";
 export { queue } from "../definitions/queue.ts";
 export { room } from "../definitions/room.ts";
-export { typed } from "../definitions/schema.ts";
+export { typed } from "@quorate/base";
 export { table } from "../definitions/table.ts";
 export { loadApp } from "./load-app.ts";
 export { notes } from "./shared-data.ts";

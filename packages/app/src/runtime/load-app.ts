@@ -1,10 +1,9 @@
 /** Runs the methods, queries and timers of an application. This code is a part of each bundle (deploy rule 2). */
-import { argument, findJobChange, idempotencyKeyIn, QuorateError, type Signature } from "@quorate/base";
-import { refuse } from "@quorate/machine";
+import { argument, findJobChange, idempotencyKeyIn, QuorateError, type Signature, validate } from "@quorate/base";
+import { copyRefusalData, refuse } from "@quorate/machine";
 import type { QueueAddOptions, QueueDefinition } from "../definitions/queue.ts";
 import { addCalls, keyOfRoom, splitRoomKey } from "../definitions/room.ts";
 import type { AnyRoom, RoomContext, RoomFunction } from "../definitions/room-types.ts";
-import { validate } from "../definitions/schema.ts";
 import type { TableDefinition } from "../definitions/table.ts";
 import { ambient } from "./ambient.ts";
 import { CallState } from "./call-state.ts";
@@ -97,6 +96,9 @@ class App implements AppCode {
         const state = changes.isDeleted ? undefined : call.finish();
         requireSameLeaves?.();
         return { before, state, result };
+      } catch (thrown) {
+        copyRefusalData(thrown, snapshotOf);
+        throw thrown;
       } finally {
         call.end();
       }

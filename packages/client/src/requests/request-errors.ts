@@ -6,6 +6,7 @@ import {
   QuorateError,
   type Reason,
   reasonOfUnknown,
+  REFUSAL_MARK,
   SETTLE_HINT,
 } from "@quorate/base";
 import { machineNameOf, reasonInMessage, refusedError } from "@quorate/machine";
@@ -58,6 +59,8 @@ export function refusalError(request: Request, frame: ErrorFrame): QuorateError 
   const code = frame.code as Code;
   // The stored result for an unknown machine does not name it.
   const reason = code === "UNKNOWN_MACHINE" ? reasonOfUnknown(machineNameOf(request.content.machine)) : frame.reason;
+  if (code === "REFUSED" && !frame.settled && frame.message.startsWith(REFUSAL_MARK))
+    return refusedError(reasonInMessage(frame.message), request.describe(), "not-applied", {});
   if (!frame.settled) {
     const outcome = code === "MACHINE_FAULT" && request.content.kind === "call" ? "applied" : "not-applied";
     return requestError(request, code, outcome, `was refused: ${frame.message}`, "", {}, reason);

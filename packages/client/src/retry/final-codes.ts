@@ -12,6 +12,7 @@ export const FINAL_CODES: ReadonlySet<Code> = new Set<Code>([
   "DISK_FULL",
   "MEMORY_FULL",
   "MACHINE_FAULT",
+  "REFUSED",
   "BURNT",
   "RELEASED",
   "SESSION_ENDED",

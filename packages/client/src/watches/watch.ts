@@ -1,5 +1,5 @@
 import { QuorateError, sameBytes } from "@quorate/base";
-import { clusterReplacedError, type Reply } from "@quorate/machine";
+import { clusterReplacedError, reasonInMessage, refusedError, type Reply } from "@quorate/machine";
 import type { ErrorFrame, EventFrame, ServerFrame } from "../connections/dial.ts";
 import type { ClientLimits } from "../limits.ts";
 import { findSizeRefusal } from "../request-size.ts";
@@ -240,8 +240,11 @@ export class Watch implements ResponseHandler {
     const isOverloadedTooLong = nowMs - this.#overloadedFromMs >= this.#options.overloadedMs;
     if (knownCode === null || !(FINAL_CODES.has(knownCode) || isOverloadedTooLong))
       return this.#owner.refused(link, message);
-    const what = `The watch of "${this.#options.machine}" was refused`;
-    this.end(new QuorateError(knownCode, "not-applied", `${what}: ${message}`, {}, null, undefined, reason));
+    const subject = `The watch of "${this.#options.machine}"`;
+    if (knownCode === "REFUSED") return this.end(refusedError(reasonInMessage(message), subject, "not-applied", {}));
+    this.end(
+      new QuorateError(knownCode, "not-applied", `${subject} was refused: ${message}`, {}, null, undefined, reason),
+    );
   }
 
   /**

@@ -21,6 +21,7 @@ import {
 import {
   type Caller,
   clipReason,
+  splitRefusal,
   type MachineDefinition,
   QUEUE,
   REVISION_JUMP,
@@ -299,7 +300,7 @@ function failureOf(
 ): Failure | null {
   if (outcome === "skipped") return { id, ...(routeOf(channel)[2] === APP_MACHINE ? SKIPPED_IN_APP : SKIPPED) };
   if (!(outcome instanceof QuorateError)) return null;
-  const reason = clipReason(`${outcome.code}: ${outcome.message}`);
+  const reason = clipReason(`${outcome.code}: ${splitRefusal(outcome.message)[0]}`);
   if (mustWait(outcome)) {
     // An exchange that is stuck in many channels makes only about one attempt per millisecond.
     const crowdMs = Math.min(failedCount, Math.ceil(backlog?.exchangeSize ?? 0));

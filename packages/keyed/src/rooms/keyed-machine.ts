@@ -378,8 +378,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
         const { kind, key } = query;
         const stored = this.#states.get(key);
         if (stored !== undefined && !("ignoresTimer" in query)) this.#requireFired(stored);
-        return whenKnown(this.#logic.ask(this.#stateOf(stored, this.#read(stored)), query.query, key), (answer) =>
-          kind === "ask" ? { kind, answer } : { kind, answer, isStored: stored !== undefined },
+        return whenKnown(
+          this.#logic.ask(this.#stateOf(stored, this.#read(stored)), query.query, key, this.#version),
+          (answer) => (kind === "ask" ? { kind, answer } : { kind, answer, isStored: stored !== undefined }),
         );
       }
       case "page":
@@ -692,7 +693,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       const state = this.#peek(stored);
       if (content === "records") return recordOfRoom(this.#encodeRecord(state), stored, this.#group, at) as Answer;
       if (typeof content === "string") return this.#present(state, stored.key);
-      return this.#logic.ask(state, content.query, stored.key);
+      return this.#logic.ask(state, content.query, stored.key, this.#version);
     });
     const keys = rooms.map(({ key }) => key);
     return whenKnown(allKnown(values), (known) => ({ kind: "page", keys, values: known, next }));

@@ -23,8 +23,8 @@ export class ReducerLogic<State, Command, Result, Query, Answer>
     return super.apply(state, command, at, key, dueMs);
   }
 
-  ask(state: State, query: Query, key: string): Soon<Answer> {
-    return this.query(state, query, key);
+  ask(state: State, query: Query, key: string, version: number): Soon<Answer> {
+    return this.query(state, query, key, version);
   }
 
   present(state: State, _key: string): Soon<unknown> {

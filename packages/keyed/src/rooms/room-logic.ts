@@ -14,7 +14,7 @@ export interface RoomLogic<State, Command, Result, Query, Answer> extends TimedS
   apply(state: State, command: Command, at: At, key: string, dueMs?: number): readonly [TimedState<State>, Result];
   /** Returns the sign of the change in size that a command causes. Without this method, the command is tried. */
   growthOf?(command: Command): number;
-  ask(state: State, query: Query, key: string): Soon<Answer>;
+  ask(state: State, query: Query, key: string, version: number): Soon<Answer>;
   /** Returns what watches and lists show in place of a state. */
   present(state: State, key: string): Soon<unknown>;
   /** Whether the timer of a room yields to the claim of a transaction that began at `sinceMs`. */

@@ -1,5 +1,5 @@
 import type { QuorateError } from "@quorate/base";
-import { clipReason, reasonInMessage, type Settlement } from "@quorate/machine";
+import { clipReason, refusalTextOfError, type Settlement } from "@quorate/machine";
 import type { Abort, AbortCause } from "./commands.ts";
 
 const PASSING_CAUSES: ReadonlySet<AbortCause> = new Set(["blocked", "moved", "changed", "stale", "late", "silent"]);
@@ -28,10 +28,8 @@ export function abortSettlement({ cause, part, reason, thrown }: LocalAbort, log
 }
 
 /** Returns the abort if `error` stems from `abortSettlement`; otherwise null. */
-export function readAbort({ code, message, detail }: QuorateError): Abort | null {
-  // A client adds a full stop to the message.
-  const text = String(detail["reason"] ?? reasonInMessage(message));
-  const match = code === "REFUSED" ? /^(\S+) (\d+) (.*)$/su.exec(text) : null;
+export function readAbort(error: QuorateError): Abort | null {
+  const match = error.code === "REFUSED" ? /^(\S+) (\d+) (.*)$/su.exec(refusalTextOfError(error)) : null;
   return match === null
     ? null
     : { cause: match[1] as AbortCause, part: Number(match[2]), reason: clipReason(match[3]!) };

@@ -71,7 +71,8 @@ export class QueryWatches {
     try {
       return this.#ask(machine, query);
     } catch (error) {
-      if (!(error instanceof QuorateError) || error === ROWS_MISSING || error.code === "TOO_LARGE") throw error;
+      if (!(error instanceof QuorateError) || error === ROWS_MISSING || ["TOO_LARGE", "REFUSED"].includes(error.code))
+        throw error;
       // The query has thrown it. With most codes, the client would try again for ever.
       throw refusedRequest(machine, `it threw an error for this query: ${reasonOf(error)}`, error);
     }

@@ -73,6 +73,8 @@ const LOG_RULES = {
   checksEffectArguments: { since: 11 },
   /** `room.addJob` refuses all that would not reach the worker as it was given. */
   refusesInexactJobs: { since: 11 },
+  /** The text of a refusal ends with the code and data that `refuse` got. */
+  refusalsHaveCodes: { since: 11 },
   /** All nodes can issue passes, so the workers of actors demand them (actor rule 9). Only the main group's version counts. */
   actorsNeedPasses: { since: 11 },
   /** A call to a machine may have an idempotency key (rule 70). */

@@ -1,26 +1,27 @@
 import {
   type Detail,
   errorWithReason,
-  type Outcome,
   QuorateError,
   readStoredReason,
-  type Reason,
   REASONS,
+  type Refusal,
   REFUSAL_MARK,
-  type RequestId,
 } from "@quorate/base";
 
 /** A machine's file may import another copy of this package, so a class cannot identify refusals. */
 const REASON = Symbol.for("quorate.refusal");
+const CODE_AND_DATA = Symbol.for("quorate.refusal-code");
+const CODE = /^[\w.-]{1,64}$/u;
 const LACK = Symbol.for("quorate.not-ready");
 const PASSING = Symbol.for("quorate.passing-refusal");
-const REASON_LENGTH_MAX = 1_000;
+export const REASON_LENGTH_MAX = 1_000;
 
 /**
- * Ends a method or `apply` without changing the state. A call then fails with `REFUSED`, and a transaction aborts.
+ * Ends a command, a named query or a method without changing the state. A call then fails with `REFUSED`, and a transaction aborts.
  *
  * @param reason - for the caller, who gets up to 1,000 characters. Like a result, it must be the same on
  * all replicas.
+ * @param refusal - a code and data, which the caller finds in `error.refused`. They count against the 1,000 characters.
  * @example
  * ```ts
  * import { refuse, room } from "quorate";
@@ -32,9 +33,43 @@ const REASON_LENGTH_MAX = 1_000;
  * });
  * ```
  */
-export function refuse(reason: string): never {
+export function refuse(reason: string, refusal?: Refusal): never {
   if (typeof reason !== "string") throw new TypeError(`refuse: the reason must be a string, not ${typeof reason}.`);
-  throw Object.assign(new Error(`refused: ${reason}`), { [REASON]: clipReason(reason) });
+  const error = Object.assign(createRefusal(reason), { [CODE_AND_DATA]: refusal ?? null });
+  // A unit test reads it here, as a client does.
+  throw refusal === undefined ? error : Object.assign(error, { refused: refusal });
+}
+
+/** Refuses with a text that `refusalTextOf` has returned, in another process or step. */
+export function repeatRefusal(text: string): never {
+  throw createRefusal(text);
+}
+
+function createRefusal(reason: string): Error {
+  return Object.assign(new Error(`refused: ${reason}`), { [REASON]: clipReason(reason) });
+}
+
+/**
+ * Returns the second argument of the `refuse` that has thrown `thrown`: null if there was none, and undefined if the
+ * text is complete already.
+ *
+ * @throws TypeError if the argument is invalid. `refuse` itself does not check it, because 0.8.0 stored such refusals.
+ */
+export function findCodeAndData(thrown: unknown): Refusal | null | undefined {
+  const given = (thrown as { readonly [CODE_AND_DATA]?: Refusal | null })[CODE_AND_DATA];
+  if (given === undefined || given === null) return given;
+  const { code, data, ...others } = given;
+  if (typeof code === "string" && CODE.test(code) && Object.keys(others).length === 0) return { code, data };
+  throw new TypeError(
+    `refuse: the second argument must be { code, data }, with a code of 1 to 64 letters, digits and "_.-".`,
+  );
+}
+
+/** Replaces the data of a refusal by a copy, for a caller whose objects are valid only during the call. */
+export function copyRefusalData(thrown: unknown, copy: (data: unknown) => unknown): void {
+  const given = findRefusal(thrown) === null ? null : findCodeAndData(thrown);
+  if (given?.data !== undefined)
+    Object.assign(thrown as object, { [CODE_AND_DATA]: { ...given, data: copy(given.data) } });
 }
 
 /** Returns the reason if `refuse` has thrown `thrown`; otherwise null. */
@@ -89,24 +124,6 @@ function findMarked(thrown: unknown, mark: symbol): string | null {
     // A machine can throw anything, also a proxy that throws.
     return null;
   }
-}
-
-/**
- * Returns the error that a user gets for a refusal. Its message begins with the text of the refusal.
- *
- * @param subject - what was refused, as the start of a sentence.
- */
-export function refusedError(
-  refusal: string,
-  subject: string,
-  outcome: Outcome,
-  detail: Detail,
-  request: RequestId | null = null,
-  reason: Reason | null = null,
-): QuorateError {
-  const start = refusal === "" ? "" : /[.!?]$/u.test(refusal) ? `${refusal} ` : `${refusal}. `;
-  const message = `${start}${subject} was refused.`;
-  return new QuorateError("REFUSED", outcome, message, { ...detail, reason: refusal }, request, undefined, reason);
 }
 
 /** Returns the words with which a node reports a refusal. They must end the message. */

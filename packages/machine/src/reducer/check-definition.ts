@@ -1,19 +1,34 @@
-import { argument, checkState, contentsOf, prepareState, QuorateError, refuseAsync, tagAsMap } from "@quorate/base";
+import {
+  argument,
+  checkState,
+  contentsOf,
+  isObject,
+  prepareState,
+  QuorateError,
+  refuseAsync,
+  tagAsMap,
+} from "@quorate/base";
 import { findMisspeltMember } from "../contract/members.ts";
-import type { ReducerDefinition } from "./definition.ts";
+import { findHandlerFlaw } from "./check-handlers.ts";
+import { type AnyReducer, type GivenReducer, joinHandlers } from "./named-handlers.ts";
 import { isSloppyFunction } from "./sloppy-mode.ts";
 
 const { anything, callback, optional } = argument;
 const mayBeFunction = optional(callback);
 const number: argument.ArgumentRule = (value) => (typeof value === "number" ? "" : "a number");
+const byName: argument.ArgumentRule = (value) => (isObject(value) && !isInstance(value) ? "" : "a plain object");
 
-const MEMBERS: Readonly<Record<keyof ReducerDefinition<unknown, unknown, unknown>, argument.ArgumentRule>> = {
+const MEMBERS: Readonly<Record<keyof GivenReducer, argument.ArgumentRule>> = {
   name: argument.text(),
   version: number,
   versionMin: optional(number),
   versionFor: mayBeFunction,
   initial: anything,
-  apply: callback,
+  commands: optional(byName),
+  queries: optional(byName),
+  input: optional(byName),
+  commandsSince: optional(byName),
+  apply: mayBeFunction,
   query: mayBeFunction,
   checkCommand: mayBeFunction,
   upgrade: mayBeFunction,
@@ -25,13 +40,17 @@ const MEMBERS: Readonly<Record<keyof ReducerDefinition<unknown, unknown, unknown
 };
 const ARGUMENTS = { definition: members(MEMBERS) };
 
+function isInstance(value: object): boolean {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  return prototype !== null && Object.getPrototypeOf(prototype) !== null;
+}
+
 /** An object literal has only the known members. An instance of a class, or a module, may have its own too. */
 function members(rules: argument.Signature): argument.ArgumentRule {
   const [names, hasValid, hasOnlyKnown] = [Object.keys(rules), argument.fields(rules), argument.knownFields(rules)];
   return (value) => {
     if (typeof value !== "object" || value === null) return "an object";
-    const prototype = Object.getPrototypeOf(value) as object | null;
-    if (prototype === null || Object.getPrototypeOf(prototype) !== null) {
+    if (Object.getPrototypeOf(value) === null || isInstance(value)) {
       const misspelt = findMisspeltMember(value, names);
       return misspelt === "" ? hasValid(value) : `an object with known members, but it ${misspelt}`;
     }
@@ -47,19 +66,21 @@ const INITIAL_MAP_BYTES_MAX = 1 << 20;
 const sloppyDefinitions = new WeakSet<object>();
 
 /**
- * Checks the argument of `fromReducer`, and throws the errors that `fromReducer` lists.
+ * Checks the argument of `fromReducer`, and throws the errors that `fromReducer` lists. Returns the reducer that the nodes run.
  *
  * @param isCallerSloppy - whether the code that defines the machine is outside of strict mode.
  * @param values - all arguments of the call.
  */
-export function checkDefinition<State, Command, Result, Query, Answer>(
-  definition: ReducerDefinition<State, Command, Result, Query, Answer>,
+export function checkDefinition(
+  definition: GivenReducer,
   isCallerSloppy: boolean,
   values: ArrayLike<unknown>,
-): void {
+): AnyReducer {
   argument.checkArguments("fromReducer", ARGUMENTS, values);
   const { name, initial, apply, sessionEnded, timer } = definition;
   if (!("initial" in definition)) throw badField(name, `it needs "initial", the state of a new log`);
+  const flaw = findHandlerFlaw(definition);
+  if (flaw !== "") throw badField(name, flaw);
   if (timer !== undefined && (timer.dueMs ?? timer.dueDateMs) === undefined)
     throw badField(name, `its timer would never fire. Give it "dueMs" or "dueDateMs"`);
   refuseAsync(name, definition, ["apply", "query", "sessionEnded", "upgrade", "checkCommand", "versionFor"]);
@@ -70,7 +91,10 @@ export function checkDefinition<State, Command, Result, Query, Answer>(
   checkState(initial, new WeakMap());
   checkInitialMaps(name, initial);
   checkSessionEndedSince(definition);
-  if (isCallerSloppy || [apply, sessionEnded, timer?.fire].some(isSloppyFunction)) sloppyDefinitions.add(definition);
+  const reducer = joinHandlers(definition);
+  const steps = [apply, sessionEnded, timer?.fire, ...Object.values(definition.commands ?? {})];
+  if (isCallerSloppy || steps.some(isSloppyFunction)) sloppyDefinitions.add(reducer);
+  return reducer;
 }
 
 /** Whether an assignment to a frozen state may be ignored in the functions of `definition`. */
@@ -98,13 +122,13 @@ function checkInitialMaps(name: string, initial: unknown): void {
  *
  * @throws QuorateError `BAD_OPTION` if the field is missing or invalid.
  */
-function checkSessionEndedSince<State, Command, Result, Query, Answer>({
+function checkSessionEndedSince({
   name,
   version,
   versionMin = version,
   sessionEnded,
   sessionEndedSince = versionMin < version ? undefined : version,
-}: ReducerDefinition<State, Command, Result, Query, Answer>): void {
+}: GivenReducer): void {
   if (sessionEnded === undefined) return;
   if (sessionEndedSince === undefined) {
     throw badField(

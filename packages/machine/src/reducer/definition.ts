@@ -30,6 +30,8 @@ export interface ReducerMachineDefinition<
 export interface RoomView {
   /** The key of the room; empty if the machine is not keyed. */
   readonly key: string;
+  /** The version of the machine that is in force. The state is in its format. */
+  readonly version: number;
   /**
    * The date of this step, in milliseconds since 1970. It is the same on all replicas, and never goes
    * back. Needs `dates: true`.

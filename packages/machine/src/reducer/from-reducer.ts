@@ -1,19 +1,29 @@
 import { weighIfSealed } from "../state/state-rules.ts";
-import { cbor, cborWithMaps, checkNull, type RequiresEncodable, requireSynchronous } from "@quorate/base";
+import {
+  cbor,
+  cborWithMaps,
+  checkNull,
+  type RequiresEncodable,
+  requireSynchronous,
+  type Schema,
+  type Uninferred,
+} from "@quorate/base";
 import type { At, Image, MachineContext, StateMachine, Watcher } from "../contract/state-machine.ts";
 import type { TimedState } from "./timed-states.ts";
 import { checkDefinition } from "./check-definition.ts";
 import { createCommandCodec } from "./command-codec.ts";
 import type {
   NextState,
-  ReducerDateTimer,
   ReducerDefinition,
   ReducerMachineDefinition,
   ReducerShape,
-  ReducerTimer,
+  ReducerVersions,
 } from "./definition.ts";
 import { type LocalReducer, shareState } from "./local-reducer.ts";
 import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
+import type { GivenReducer } from "./named-handlers.ts";
+import type { AnyResult, CommandHandlers, NamedMessages, NamedParts, QueryHandlers } from "./named-types.ts";
+import type { CommandVersions, InferredMachine, ReducerArgument } from "./reducer-argument.ts";
 import { checkRoomParameters } from "./old-logs/room-passing.ts";
 import { reducerImage, restoreReducer } from "./reducer-image.ts";
 import { hasSloppyCaller } from "./sloppy-mode.ts";
@@ -22,12 +32,12 @@ import { TimedReducer } from "./timed-reducer.ts";
 
 /**
  * Makes a replicated state machine from a reducer over an immutable state. You need not write code
- * for watches, snapshots and restarts.
+ * for watches, snapshots and restarts. Each of its `commands` and `queries` is a method of `q.machine(…)`.
  *
  * A command takes time for each object that it copies. So keep a collection that grows in a `PersistentMap`.
  *
- * Each event of a watch contains the whole state. So does the answer to a query, if there is no
- * `query` function. If the state has more than 4 MiB, such watches and queries fail, but commands
+ * Each event of a watch contains the whole state. So does the answer to `read()`, if there is no
+ * `query` function. If the state has more than 4 MiB, such watches and reads fail, but commands
  * still work.
  *
  * A state behaves the same before and after a restart. Two references to one object stay references
@@ -47,24 +57,36 @@ import { TimedReducer } from "./timed-reducer.ts";
  *   name: "counter",
  *   version: 1,
  *   initial: 0,
- *   apply: (sum, add: number) => [sum + add, `the sum is ${sum + add}`],
+ *   commands: { add: (sum, amount: number) => [sum + amount, `the sum is ${sum + amount}`] },
+ *   queries: { sum: (sum) => sum },
  * });
  * ```
  */
-export function fromReducer<State, Command, Result, Query = null, Answer = State>(
-  given: ReducerDefinition<
-    State,
-    Command,
-    Result,
-    Query,
-    Answer,
-    ReducerTimer<State, NextState<State>> | ReducerDateTimer<State, NextState<State>>,
-    NextState<State>
-  > &
-    RequiresEncodable<[State, Command, Result, Query, Answer]>,
+export function fromReducer<
+  State,
+  Command,
+  Result = unknown,
+  Query = null,
+  Answer = State,
+  Returned extends readonly [NextState<State>, AnyResult | Result] = readonly [NextState<State>, Result],
+  Inputs extends Record<string, Schema> = Record<never, never>,
+  Commands extends CommandHandlers<State, Inputs> = Record<never, never>,
+  Queries extends QueryHandlers<State, Inputs> = Record<never, never>,
+>(
+  given: ReducerArgument<State, Command, Query, Answer, Returned, Inputs, Commands, Queries> &
+    (ReducerVersions<Command> | CommandVersions<Command, Commands>) &
+    RequiresEncodable<[State, Command, Returned[1], Query, Answer]> &
+    RequiresEncodable<
+      Uninferred<NamedParts<NamedMessages<Commands, Inputs, "command"> | NamedMessages<Queries, Inputs, "query">>>
+    >,
+): InferredMachine<State, Command, Returned[1], Query, Answer, Inputs, Commands, Queries>;
+export function fromReducer(given: object): unknown {
+  return defineMachine(checkDefinition(given as GivenReducer, hasSloppyCaller(fromReducer), arguments));
+}
+
+function defineMachine<State, Command, Result, Query, Answer>(
+  definition: ReducerDefinition<State, Command, Result, Query, Answer>,
 ): ReducerMachineDefinition<State, Command, Result, Query, Answer> {
-  const definition = given as ReducerDefinition<State, Command, Result, Query, Answer>;
-  checkDefinition(definition, hasSloppyCaller(fromReducer), arguments);
   const { name, version, versionMin = version } = definition;
   const reducerOf = (context: MachineContext): TimedReducer<State, Command, Result, Query, Answer> =>
     new TimedReducer(definition, context);
@@ -203,8 +225,8 @@ class ReducerMachine<State, Command, Result, Query, Answer>
     this.#replaceState(this.#reducer.upgrade(this.#current.state, at.version));
   }
 
-  query(query: Query): Answer {
-    return this.#reducer.query(this.#current.state, query);
+  query(query: Query, at: At): Answer {
+    return this.#reducer.query(this.#current.state, query, "", at.version);
   }
 
   watch(_request: null, wake: () => void): Watcher<State> {

@@ -1,5 +1,6 @@
 import { type Check, checkNull, ignoreRejection } from "@quorate/base";
 import type { ReducerFunctions } from "./definition.ts";
+import type { ChecksQueries } from "./named-handlers.ts";
 
 /**
  * Returns the function that checks the commands of clients: `checkCommand`, or one that accepts
@@ -17,6 +18,8 @@ export function createCommandCheck<State, Command, Result, Query, Answer>({
  */
 export function createQueryCheck<State, Command, Result, Query, Answer>({
   query,
-}: ReducerFunctions<State, Command, Result, Query, Answer>): Check<Query> {
+  checkQuery,
+}: ReducerFunctions<State, Command, Result, Query, Answer> & ChecksQueries): Check<Query> {
+  if (checkQuery !== undefined) return checkQuery as Check<Query>;
   return query === undefined ? (value) => checkNull(value) as Query : (value) => value as Query;
 }

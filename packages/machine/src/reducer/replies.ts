@@ -1,3 +1,4 @@
+import type { PersistentMap } from "@quorate/base";
 import type { MachineCallOptions, ReadOptions } from "../contract/caller.ts";
 
 /**
@@ -29,6 +30,33 @@ export type ReplyTo<All, Sent, Otherwise> = [Replying<All>] extends [never]
       : never
     : never;
 
+/**
+ * `Sent`, with `never` for each field that `Expected` lacks. The compiler does not look for unknown fields in an argument
+ * whose type it infers.
+ */
+export type Exact<Sent, Expected> = unknown extends Expected
+  ? Sent
+  : Sent extends Date | ArrayBufferView | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | PersistentMap
+    ? Sent
+    : {
+        [Key in keyof Sent]: Exact<Sent[Key], FieldOf<Expected, Sent, Key>> extends infer Field
+          ? [FieldOf<Expected, Sent, Key>] extends [never]
+            ? never
+            : Field
+          : never;
+      };
+
+/** The type of `Key` in the members of the union `All` that `Sent` fits. */
+export type FieldOf<All, Sent, Key> = All extends unknown
+  ? [Sent] extends [All]
+    ? Key extends keyof All
+      ? All[Key]
+      : All extends readonly (infer Item)[]
+        ? Item
+        : never
+    : never
+  : never;
+
 /** `Then` if one of `Messages` declares its reply, and otherwise `unknown`, which an intersection drops. */
 export type IfReplying<Messages, Then> = [Replying<Messages>] extends [never] ? unknown : Then;
 
@@ -38,8 +66,11 @@ export type IfReplying<Messages, Then> = [Replying<Messages>] extends [never] ? 
  */
 export interface DeclaredReplies<Command, Result, Query, Answer> {
   call<Sent extends Replying<Command>>(
-    command: Sent,
+    command: Sent & Exact<Sent, Command>,
     options?: MachineCallOptions,
   ): Promise<ReplyTo<Command, Sent, Result>>;
-  read<Sent extends Replying<Query>>(query: Sent, options?: ReadOptions): Promise<ReplyTo<Query, Sent, Answer>>;
+  read<Sent extends Replying<Query>>(
+    query: Sent & Exact<Sent, Query>,
+    options?: ReadOptions,
+  ): Promise<ReplyTo<Query, Sent, Answer>>;
 }

@@ -70,6 +70,7 @@ export class CallRoom implements Room {
   readonly #needs: ReducerNeeds;
   readonly #log: Log;
   #key = "";
+  #version = 1;
   #maySend = false;
   #effects: Effect[] | null = null;
 
@@ -78,7 +79,8 @@ export class CallRoom implements Room {
     this.#log = log;
   }
 
-  begin(key: string, maySend: boolean): this {
+  begin(key: string, maySend: boolean, version: number = 1): this {
+    this.#version = version;
     this.#key = key;
     this.#maySend = maySend;
     this.#effects = null;
@@ -93,6 +95,10 @@ export class CallRoom implements Room {
 
   get key(): string {
     return this.#key;
+  }
+
+  get version(): number {
+    return this.#version;
   }
 
   get dateMs(): number {

@@ -101,7 +101,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
     const rules = this.rules;
     if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
     const loan = rules.lend(state, this.#stepGuard);
-    const returned = this.#functions.apply(loan.state, command, copyAt(at), this.#room.begin(key, true));
+    const returned = this.#functions.apply(loan.state, command, copyAt(at), this.#room.begin(key, true, at.version));
     try {
       loan.check("apply", returned);
       if (rules === SEALED_STATES && !Array.isArray(returned))
@@ -165,7 +165,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   sessionEnded(state: State, session: number, at: At, key: string = ""): TimedState<State> {
     if (!this.handlesSessionEnd(at.version)) return this.timed(state, at.version);
     const end = (lent: State): State =>
-      this.#functions.sessionEnded!(lent, session, copyAt(at), this.#room.begin(key, true));
+      this.#functions.sessionEnded!(lent, session, copyAt(at), this.#room.begin(key, true, at.version));
     return this.#withEffects(this.#step("sessionEnded", state, at, end));
   }
 
@@ -182,10 +182,10 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
     }
   }
 
-  query(state: State, query: Query, key: string = ""): Answer {
+  query(state: State, query: Query, key: string, version: number): Answer {
     if (this.#definition.query === undefined) return state as unknown as Answer;
     const loan = this.rules.lend(state, "small");
-    const answer = this.#functions.query!(loan.state, query, this.#room.begin(key, false));
+    const answer = this.#functions.query!(loan.state, query, this.#room.begin(key, false, version));
     try {
       return loan.check("query", answer);
     } catch (error) {
@@ -197,7 +197,8 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   #fireOnce(state: State, at: At, key: string, earlier?: readonly Effect[]): TimedState<State> {
     const { timer } = this.#definition;
     if (timer === undefined) return { state, dueMs: Infinity };
-    const fire = (lent: State): State => this.#functions.timer!.fire(lent, copyAt(at), this.#room.begin(key, true));
+    const fire = (lent: State): State =>
+      this.#functions.timer!.fire(lent, copyAt(at), this.#room.begin(key, true, at.version));
     return this.#withEffects(this.#step("fire", state, at, fire), earlier);
   }
 

@@ -10,6 +10,7 @@
  */
 import { encodeWithin, ignoreRejection, type RequestId } from "@quorate/base";
 import { CallFailure } from "../contract/machine-calls.ts";
+import { refusalTextOf } from "../contract/refusal-text.ts";
 import { findPassingRefusal, findRefusal, findUnreadiness, KEY_RESERVED, STALE } from "../contract/refuse.ts";
 import type { Shape } from "../contract/shape.ts";
 import type { Draft } from "../contract/shardable.ts";
@@ -67,27 +68,33 @@ export function callMachine(
   }
 }
 
-function judgeCommand({ machines }: Step, error: unknown): Verdict {
+function judgeCommand(step: Step, error: unknown): Verdict {
   if (error === STALE) return { kind: "stale" };
   if (error === KEY_RESERVED) return { kind: "reserved" };
-  if (!machines.rules.machinesMayRefuse) return { kind: "fault", error };
+  if (!step.machines.rules.machinesMayRefuse) return { kind: "fault", error };
   const reason = findPassingRefusal(error);
   if (reason !== null) return { kind: "refusedForNow", reason };
-  return asRefusal(error) ?? asUnreadiness(error) ?? { kind: "fault", error };
+  return asRefusal(step, error, judgeCommand) ?? asUnreadiness(error) ?? { kind: "fault", error };
 }
 
 /**
  * Stored logs must replay alike, so a part keeps these differences from a plain command: it may refuse under every
  * version, a shortage goes before all else, and `notReady` goes before a refusal.
  */
-export function judgePart({ calls }: Step, error: unknown): Verdict {
+export function judgePart(step: Step, error: unknown): Verdict {
   if (error === STALE) return { kind: "stale" };
-  calls.refuseResourceFailure(error);
-  return asUnreadiness(error) ?? asRefusal(error) ?? { kind: "fault", error };
+  step.calls.refuseResourceFailure(error);
+  return asUnreadiness(error) ?? asRefusal(step, error, judgePart) ?? { kind: "fault", error };
 }
 
-function asRefusal(error: unknown): Verdict | null {
-  const reason = findRefusal(error);
+/** @param judge - decides about the error if the code or data of the refusal are invalid. */
+function asRefusal(step: Step, error: unknown, judge: typeof judgePart): Verdict | null {
+  let reason: string | null;
+  try {
+    reason = step.machines.rules.refusalsHaveCodes ? refusalTextOf(error) : findRefusal(error);
+  } catch (invalid) {
+    return judge(step, invalid);
+  }
   return reason === null ? null : { kind: "refused", reason };
 }
 

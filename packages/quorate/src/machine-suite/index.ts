@@ -65,7 +65,7 @@ export interface MachineSuiteOptions<S extends Shape> {
    * definitions behave alike until the new version is in force, and that each can restore images of
    * the other.
    */
-  readonly previous?: MachineDefinition<S>;
+  readonly previous?: MachineDefinition<Shape>;
   /** Returns any query. By default, queries are not checked. */
   readonly query?: (random: () => number) => S["query"];
   /** Returns any watch request. By default, watches are not checked. */

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/base";
-import type { MachineDefinition, Shape } from "@quorate/machine";
+import { type MachineDefinition, namesOf, type Shape } from "@quorate/machine";
 import { createSeededRandom } from "./script.ts";
 
 const KEYS = ["a", "b", "c"];
@@ -20,7 +20,9 @@ export function withKeys<Options extends Generators>(definition: MachineDefiniti
   const isKeyed = "reducer" in definition && definition.positions !== undefined;
   if (options.keys !== undefined && (!isKeyed || keys.length === 0))
     throw new TypeError("machineSuite: the option keys needs a keyed machine, and at least one key.");
-  if (!isKeyed || (options.keys === undefined && addsKeys(command))) return options;
+  // A named command is a pair that begins with a text, too.
+  const mayAddKeys = options.keys === undefined && namesOf(definition).commands.length === 0;
+  if (!isKeyed || (mayAddKeys && addsKeys(command))) return options;
   if (options.watch !== undefined) {
     const message = "machineSuite: the suite watches the rooms of a keyed machine by itself. Remove the option watch.";
     throw new QuorateError("BAD_OPTION", "not-applied", message);

@@ -1,6 +1,14 @@
-import { argument, encodeWithMaps, type Uninferred } from "@quorate/base";
+import { argument, encodeWithMaps, type LiteralHint, type Refusal, type Uninferred } from "@quorate/base";
 import { mayPass } from "@quorate/keyed";
-import type { CallOptions, PlannedCommand, Replying, ReplyTo, Transactional } from "@quorate/machine";
+import {
+  type CallOptions,
+  type Exact,
+  type PlannedCommand,
+  type Replying,
+  type ReplyTo,
+  splitRefusal,
+  type Transactional,
+} from "@quorate/machine";
 import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
 import { Contest, type TransactionContext } from "./contest.ts";
 import { abortError, type TryAbort } from "./errors.ts";
@@ -15,6 +23,8 @@ export type AtomicResult<Results extends readonly unknown[]> =
       readonly failedPart: number;
       /** The argument of `refuse`, "the condition is false", or "the result is not the expected one". */
       readonly reason: string;
+      /** The code and data that were passed to `refuse`, if any. */
+      readonly refused?: Refusal;
       /** The results of `otherwise`; empty if it did not run. */
       readonly results: readonly unknown[];
     };
@@ -29,7 +39,7 @@ export interface Atomic<Results extends readonly unknown[] = []> {
   /** Adds a command that declares its result by `WithReply`. */
   call<Command, Result, Sent extends Replying<Command>>(
     room: Transactional<Command, Result, unknown>,
-    command: Sent,
+    command: (Sent & Exact<Sent, Command>) | LiteralHint<Sent>,
     options?: {
       readonly expect?: Uninferred<ReplyTo<Command, Sent, Result>> & (string | number | boolean | bigint | null);
     },
@@ -148,12 +158,10 @@ async function commitPlan(
     const isResult = abort.cause === "unmet" || (abort.cause === "refused" && !throwsRefusals);
     if (!isResult) throw abortError({ ...abort, part: place });
     const isFalse = abort.cause === "unmet" && abort.part < conditions.length;
-    const reason = isFalse
-      ? "the condition is false"
-      : abort.cause === "unmet"
-        ? "the result is not the expected one"
-        : abort.reason;
-    if (!isFalse || otherwise.length === 0) return { succeeded: false, failedPart: place, reason, results: [] };
+    const unmet = isFalse ? "the condition is false" : "the result is not the expected one";
+    const [reason, refused] = abort.cause === "unmet" ? [unmet, null] : splitRefusal(abort.reason);
+    if (!isFalse || otherwise.length === 0)
+      return { succeeded: false, failedPart: place, reason, ...(refused !== null && { refused }), results: [] };
     const instead = await tryOtherwise(contest, { ...command, span }, otherwise);
     if (instead.abort === undefined) return { succeeded: false, failedPart: place, reason, results: instead.results };
     await awaitRetry(instead.abort);

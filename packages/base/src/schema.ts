@@ -1,4 +1,4 @@
-import { argument } from "@quorate/base";
+import * as argument from "./arguments.ts";
 
 /** A [Standard Schema](https://standardschema.dev), as Zod, Valibot and ArkType make them. It must be synchronous. */
 export interface Schema<In = unknown, Out = In> {
