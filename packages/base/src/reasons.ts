@@ -165,6 +165,8 @@ export function reasonOfUnknown(machine: string): Reason | null {
 
 /** The words of reasons that only Quorate's own code acts on. They reach it in refusals, aborts and stored orders. */
 export const INNER_WORDS = {
+  "backup-pause": "the group is paused for a backup",
+  "cursor-moved": "the log has taken other effects of this group meanwhile",
   "log-ends-earlier": "the log ends before entry",
   "no-version": "the command needs version Infinity",
   "needs-transaction": "the tenant needs a transaction",

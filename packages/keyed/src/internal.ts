@@ -117,3 +117,4 @@ export { KeyedMachine } from "./rooms/keyed-machine.ts";
 export type { DeployedCode, RoomLogic } from "./rooms/room-logic.ts";
 export { ReducerLogic } from "./rooms/reducer-logic.ts";
 export { DEPLOYED_RESULTS, type ResultUsage, type StoredResult } from "./rooms/result-rows.ts";
+export { channelNameOf, routingKeyOfTarget } from "./effects/channel.ts";

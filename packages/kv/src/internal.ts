@@ -64,10 +64,11 @@ export {
 export { RecordSender } from "./keyspace/tables/record-sender.ts";
 export { describeDuplicate, namePlace, showKey } from "./keyspace/tables/words.ts";
 export {
+  cursorKey,
   decodeEntry,
-  decodeLatch,
+  decodeMark,
   encodeEntry,
-  encodeLatch,
+  encodeMark,
   encodeReceipt,
   ENTRIES_END,
   entryKey,
@@ -82,6 +83,11 @@ export {
 } from "./keyspace/logs/entry-format.ts";
 export { APPENDED_ENTRIES_MAX, listConditionKeys, spanOfAppend } from "./keyspace/logs/log-commands.ts";
 export { EntryCounts } from "./keyspace/logs/entry-counts.ts";
-export { type AppendConditions, type LatchConditions, LogSender } from "./keyspace/logs/log-sender.ts";
+export {
+  type AppendConditions,
+  type CursorChange,
+  type LatchConditions,
+  LogSender,
+} from "./keyspace/logs/log-sender.ts";
 export { KEYSPACE_NAME_LENGTH_MAX } from "./keyspace/routing.ts";
 export { dueDateIn, dueDateOf, dueMark, JobKeys, jobName, QUEUES_PREFIX } from "./queues/job-keys.ts";

@@ -114,7 +114,7 @@ export type { ActiveMachines } from "./step/active-machines.ts";
 export { encodeTimelineBatch, readTimelineStart, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";
 export { mayHaveEmptyKey } from "./contract/import-target.ts";
 export { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./date/date-machine.ts";
-export { BACKLOG_FULL, QUEUE, routeOf } from "./contract/routes.ts";
+export { BACKLOG_FULL, channelOf, LOG, QUEUE, routeOf } from "./contract/routes.ts";
 export { CALL_EFFECTS_MAX, CallRoom, EFFECT_BYTES_MAX, jobCodec, needsOf } from "./reducer/room.ts";
 export { decodeSealed, decodeSealedItems, encodeSealed } from "./state/state-codec.ts";
 export { Chunked, ContainerBuilder, containerKindOf, expand, trimSharedChunks } from "./state/chunked.ts";

@@ -23,6 +23,7 @@ export {
   isOneKey,
   overlaps,
   positionBound,
+  LOG_KEYSPACES,
   positionsOfSpan,
   roomOfRoutingKey,
   ROUTING_END,

@@ -55,6 +55,9 @@ export function tenantPrefix(keyspace: string, tenant: string): string {
   return `${routingKeyOfRoom(`${keyspace}/${tenant}`)}/`;
 }
 
+/** The keyspace of a log has this before the name of the log. */
+export const LOG_KEYSPACES = "log.";
+
 export function spanOfKey(key: string): Span {
   return { from: key, end: `${key}\0` };
 }

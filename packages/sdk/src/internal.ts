@@ -116,6 +116,7 @@ export {
   type StoreVersions,
   type Suspicion,
 } from "./stores/shared/store-versions.ts";
+export { EffectAppender } from "./logs/effect-appender.ts";
 export { POSITION_RULE } from "./logs/entries.ts";
 export type { Standstill } from "./stores/standstill.ts";
 export { StoreOperator, type StoreStatus } from "./stores/store-operator.ts";

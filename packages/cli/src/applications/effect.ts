@@ -4,7 +4,7 @@ import { decodeWithMaps, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { callEffects, hasEffects, listEffects, nameEnds } from "@quorate/cluster";
 import { type EffectId, matchesRoute, type PendingEffect, type RoutePattern } from "@quorate/keyed";
-import { jobCodec, QUEUE, routeOf } from "@quorate/machine";
+import { jobCodec, LOG, QUEUE, routeOf } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { inspect } from "node:util";
@@ -23,6 +23,7 @@ interface Selection {
   readonly to?: string;
   readonly toKey?: string;
   readonly toQueue?: string;
+  readonly toLog?: string;
 }
 
 type Options = CommonOptions & Selection;
@@ -41,7 +42,8 @@ export function addEffect(program: Command, withCommon: (command: Command) => Co
       .option("--from-key <key>", "with --from: only those of this room", parseName)
       .option("--to <machine>", "select the effects for this machine", parseName)
       .option("--to-key <key>", "with --to: only those for this room", parseName)
-      .option("--to-queue <queue>", "select the jobs for this queue", parseName);
+      .option("--to-queue <queue>", "select the jobs for this queue", parseName)
+      .option("--to-log <log>", "select the appends to this log", parseName);
   add("list", "show the effects that could not be delivered, or all pending effects of a sender or a target")
     .option("--all", "also those that wait or are under way", false)
     .action(list);
@@ -52,7 +54,7 @@ export function addEffect(program: Command, withCommon: (command: Command) => Co
         const pattern = patternOf(options);
         if (id === undefined && pattern !== null) return changeAll(kind, pattern, options);
         if (id !== undefined && pattern === null) return changeOne(kind, id, options);
-        throw badOption("name either one effect, or select effects with --from, --to or --to-queue");
+        throw badOption("name either one effect, or select effects with --from, --to, --to-queue or --to-log");
       });
   }
 }
@@ -124,12 +126,15 @@ function inEachGroup<T>(
 }
 
 /** Returns null if no flag selects effects. */
-function patternOf({ from, fromKey, to, toKey, toQueue }: Selection): RoutePattern | null {
+function patternOf({ from, fromKey, to, toKey, toQueue, toLog }: Selection): RoutePattern | null {
   if (fromKey !== undefined && from === undefined) throw badOption("--from-key needs --from, which names the machine");
   if (toKey !== undefined && to === undefined) throw badOption("--to-key needs --to, which names the machine");
-  if (toQueue !== undefined && to !== undefined) throw badOption("an effect has one target: give --to or --to-queue");
-  if ((from ?? to ?? toQueue) === undefined) return null;
-  return [from ?? null, fromKey ?? null, toQueue === undefined ? (to ?? null) : QUEUE, toQueue ?? toKey ?? null];
+  if ([to, toQueue, toLog].filter((target) => target !== undefined).length > 1)
+    throw badOption("an effect has one target: give --to, --to-queue or --to-log");
+  const sender = [from ?? null, fromKey ?? null] as const;
+  if (toQueue !== undefined) return [...sender, QUEUE, toQueue];
+  if (toLog !== undefined) return [...sender, LOG, toLog];
+  return (from ?? to) === undefined ? null : [...sender, to ?? null, toKey ?? null];
 }
 
 function badOption(message: string): QuorateError {
@@ -154,9 +159,11 @@ async function listGroups(quorate: Quorate, options: CommonOptions): Promise<rea
 
 function showContent({ channel, bytes, awaits }: PendingEffect): string {
   if (awaits !== null) return `waits for ${awaits.group}:${awaits.id}`;
-  if (routeOf(channel)[2] === QUEUE) return jobCodec.decode(bytes)[0];
-  const [, command] = decodeWithMaps(bytes) as readonly [string, unknown];
-  return inspect(command, { depth: null, breakLength: Infinity, maxArrayLength: null, maxStringLength: null });
+  const [, , target] = routeOf(channel);
+  if (target === QUEUE) return jobCodec.decode(bytes)[0];
+  const decoded = decodeWithMaps(bytes);
+  const content = target === LOG ? decoded : (decoded as readonly [key: string, command: unknown])[1];
+  return inspect(content, { depth: null, breakLength: Infinity, maxArrayLength: null, maxStringLength: null });
 }
 
 function toCells(row: Row): string[] {

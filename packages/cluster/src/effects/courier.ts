@@ -4,8 +4,8 @@ import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
   type Backlog,
+  channelNameOf,
   type Delivery,
-  type EffectId,
   EFFECTS_MACHINE,
   effectsAddress,
   type EffectsAnswer,
@@ -16,11 +16,13 @@ import {
   effectsResults,
   type Failure,
   type PendingEffect,
+  routingKeyOfTarget,
   waitingLaneOf,
 } from "@quorate/keyed";
 import {
   type Caller,
   clipReason,
+  LOG,
   splitRefusal,
   type MachineDefinition,
   QUEUE,
@@ -29,7 +31,7 @@ import {
   type Shape,
 } from "@quorate/machine";
 import { must } from "@quorate/paxos";
-import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
+import { ALL_KEYS, KEYSPACE_MACHINE, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { unlessBug } from "../runtime/bugs.ts";
 import { type Duty, IDLE } from "../runtime/duty.ts";
@@ -39,6 +41,7 @@ import { readLocally } from "../runtime/read-locally.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { Lanes } from "./lanes.ts";
+import { LogDeliveries } from "./log-deliveries.ts";
 import { type LongExchanges, slowdownMs } from "./long-exchanges.ts";
 
 const NO_BACKLOG = { pending: 0, failed: 0 };
@@ -80,7 +83,7 @@ export interface CourierContext extends NodeContext {
 
 type Outcome = EffectsResult | QuorateError;
 /** The first effects of a channel. They have no backlog in a log without budgets. */
-type Run = readonly (PendingEffect & { readonly backlog: Backlog | undefined })[];
+type Run = readonly (PendingEffect & { readonly backlog?: Backlog | undefined })[];
 
 /** Delivers the effects of one group while this node leads it. It remembers nothing that safety depends on. */
 export class Courier {
@@ -90,11 +93,13 @@ export class Courier {
   readonly #context: CourierContext;
   readonly #replica: Replica;
   readonly #lanes = new Lanes();
+  readonly #logs: LogDeliveries;
   #leads: boolean;
 
   constructor(context: CourierContext, replica: Replica) {
     this.#context = context;
     this.#replica = replica;
+    this.#logs = new LogDeliveries(replica, CALL);
     this.duty = context.duty("courier", { round: () => this.#look() });
     this.#leads = replica.state().leader === context.node;
     replica.followLeader((leader) => {
@@ -136,7 +141,8 @@ export class Courier {
     for (const [index, effect] of effects.entries()) {
       const backlog = backlogs?.[index];
       if (backlog !== undefined) this.#context.longExchanges.note(effect, backlog);
-      runs.set(effect.channel, [...(runs.get(effect.channel) ?? []), { ...effect, backlog }]);
+      const channel = channelNameOf(effect);
+      runs.set(channel, [...(runs.get(channel) ?? []), { ...effect, backlog }]);
     }
     for (const [channel, run] of runs) {
       if (this.#lanes.has(channel)) continue;
@@ -168,11 +174,11 @@ export class Courier {
   }
 
   /** Sends the first effects of a channel, and records how far it got. Returns false if it must pause. */
-  async #deliver(quorate: Quorate, effects: Run, asOf: number): Promise<boolean> {
+  async #deliver(quorate: Quorate, firsts: Run, asOf: number): Promise<boolean> {
     const { group } = this.#replica;
     const { clock } = this.#context;
-    const barrierAt = effects.findIndex(({ awaits }) => awaits !== null);
-    const run = barrierAt < 0 ? effects : effects.slice(0, Math.max(1, barrierAt));
+    const run = cutRun(isAppend(firsts[0]!) ? await this.#logs.readChannel(firsts[0]!) : firsts);
+    if (run.length === 0) return true;
     const { id, awaits } = run[0]!;
     const pauseMs = slowdownMs(run);
     if (pauseMs > 0) {
@@ -182,13 +188,12 @@ export class Courier {
     }
     // A failover could otherwise keep an effect, and lose its cause (standby rule 12).
     await new Promise((resolve) => waitForStandby(clock, this.#replica, resolve));
-    const sending =
-      awaits === null ? this.#sendRun(quorate, run, asOf) : this.#await(quorate, awaits).then((outcome) => [outcome]);
+    const sending = awaits === null ? this.#sendRun(quorate, run, asOf) : this.#await(quorate, run);
     const outcomes: readonly Outcome[] = await sending.catch((error: unknown) => [unlessBug(error)]);
     // The target applies an effect only after those before it.
     const doneCount = outcomes.lastIndexOf("done") + 1;
     const failure =
-      doneCount === run.length ? null : failureOf(run[doneCount]!, outcomes[doneCount]!, this.backlog.failed);
+      doneCount === outcomes.length ? null : failureOf(run[doneCount]!, outcomes[doneCount]!, this.backlog.failed);
     if (doneCount === 0 && failure === null) return false;
     const doneTo = run[doneCount - 1]?.id ?? 0;
     if ((await callEffects(quorate, group, { kind: "settle", doneTo, failure }, CALL)) !== "done") return false;
@@ -202,10 +207,10 @@ export class Courier {
   async #sendRun(quorate: Quorate, run: Run, asOf: number): Promise<Outcome[]> {
     const { group } = this.#replica;
     const [, , machine, key] = routeOf(run[0]!.channel);
-    const { from, end } =
-      machine === QUEUE ? ALL_KEYS : await routerOf(quorate.client).locate(machine, routingKeyOfRoom(key), CALL);
+    const { from, end } = await locateTarget(quorate, machine, key);
     this.#lanes.enter(run[0]!, { machine, from, end });
     this.wake();
+    if (machine === LOG) return this.#logs.deliver(quorate, key, run);
     const target = this.#context.machines.find(({ name }) => name === machine);
     const { client } = quorate;
     const caller = machine === QUEUE ? client : client.groups.callerOf(machine, key, { endsWithClient: false });
@@ -223,13 +228,17 @@ export class Courier {
   }
 
   /** Waits until the sender's previous group has finished its effects (rule 49). */
-  async #await(quorate: Quorate, { group, id }: EffectId): Promise<Outcome> {
+  async #await(quorate: Quorate, barriers: Run): Promise<Outcome[]> {
+    const { group, id } = barriers[0]!.awaits!;
+    const awaited = barriers.map(({ awaits }) => awaits!.id);
     for (let polls = 0; polls < BARRIER_POLLS_MAX && !this.duty.isStopped; polls++) {
-      const { ids } = await queryEffects(quorate, group, { kind: "finished", ids: [id] }, CALL);
-      if (ids.length > 0) return "done";
+      const { ids } = await queryEffects(quorate, group, { kind: "finished", ids: awaited }, CALL);
+      const finished = new Set(ids);
+      const waitingAt = awaited.findIndex((each) => !finished.has(each));
+      if (waitingAt !== 0) return Array<Outcome>(waitingAt < 0 ? awaited.length : waitingAt).fill("done");
       await pause(this.#context.clock, LATER_MS);
     }
-    return new QuorateError("DEADLINE", "not-applied", `it waits for effect ${group}:${id}, from before a move`);
+    return [new QuorateError("DEADLINE", "not-applied", `it waits for effect ${group}:${id}, from before a move`)];
   }
 
   /** Deletes the receipts of the effects that `source` has finished (rule 48). */
@@ -247,6 +256,22 @@ export class Courier {
       if (result !== "done" || !isPile) return true;
     }
   }
+}
+
+function isAppend({ channel }: PendingEffect): boolean {
+  return routeOf(channel)[2] === LOG;
+}
+
+/** Returns the effects before the first barrier, or else the leading barriers that wait for the same group. */
+function cutRun(effects: Run): Run {
+  const otherAt = effects.findIndex(({ awaits }) => awaits?.group !== effects[0]!.awaits?.group);
+  return otherAt < 0 ? effects : effects.slice(0, otherAt);
+}
+
+/** Returns the range whose lane a target belongs to (rule 53). */
+async function locateTarget({ client }: Quorate, machine: string, key: string): Promise<Span> {
+  if (machine === QUEUE) return ALL_KEYS;
+  return routerOf(client).locate(machine === LOG ? KEYSPACE_MACHINE : machine, routingKeyOfTarget(machine, key), CALL);
 }
 
 /** Returns the receipts that no effect of `source` needs, as of its `revision` (rule 48). */
@@ -293,11 +318,8 @@ function mustWait(outcome: Outcome): boolean {
 }
 
 /** Returns null if the effect can simply be sent again. */
-function failureOf(
-  { id, channel, failures, backlog }: Run[number],
-  outcome: Outcome,
-  failedCount: number,
-): Failure | null {
+function failureOf(effect: Run[number], outcome: Outcome, failedCount: number): Failure | null {
+  const { id, channel, failures, backlog } = effect;
   if (outcome === "skipped") return { id, ...(routeOf(channel)[2] === APP_MACHINE ? SKIPPED_IN_APP : SKIPPED) };
   if (!(outcome instanceof QuorateError)) return null;
   const reason = clipReason(`${outcome.code}: ${splitRefusal(outcome.message)[0]}`);
@@ -306,6 +328,7 @@ function failureOf(
     const crowdMs = Math.min(failedCount, Math.ceil(backlog?.exchangeSize ?? 0));
     return { id, reason, pauseMs: Math.max(crowdMs, backoffMs(LATER_MS, failures, UNREACHED_PAUSE_MS_MAX)) };
   }
-  const pauseMsMax = REFUSALS.has(outcome.code) ? REFUSED_PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
+  // A log runs no code of the application, so a further attempt costs little, and its followers wait.
+  const pauseMsMax = REFUSALS.has(outcome.code) && !isAppend(effect) ? REFUSED_PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
   return { id, reason, pauseMs: backoffMs(PAUSE_MS_MIN, failures, pauseMsMax) };
 }

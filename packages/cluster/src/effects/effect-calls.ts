@@ -1,7 +1,12 @@
 import { QuorateError } from "@quorate/base";
 import type { PendingEffect } from "@quorate/keyed";
-import { type CallOptions, QUEUE, routeOf } from "@quorate/machine";
+import { type CallOptions, LOG, QUEUE, routeOf } from "@quorate/machine";
 import { type Connection, queryEffects } from "../runtime/group-calls.ts";
+
+const TARGET_WORDS = new Map([
+  [QUEUE, "queue"],
+  [LOG, "log"],
+]);
 
 /** Yields the effects that a group has not delivered, oldest first. */
 export async function* listEffects(
@@ -33,7 +38,7 @@ export async function hasEffects(quorate: Connection, group: number, options: Ca
 /** Names the sender and the target of a channel: `holds "a1"` and `queue "mails"`. */
 export function nameEnds(channel: string): readonly [from: string, to: string] {
   const [fromMachine, fromKey, toMachine, toKey] = routeOf(channel);
-  return [nameRoom(fromMachine, fromKey), nameRoom(toMachine === QUEUE ? "queue" : toMachine, toKey)];
+  return [nameRoom(fromMachine, fromKey), nameRoom(TARGET_WORDS.get(toMachine) ?? toMachine, toKey)];
 }
 
 export function nameRoom(machine: string, key: string): string {

@@ -1,5 +1,5 @@
 import { Knob } from "@quorate/base";
-import type { NextQuery, TargetSpan } from "@quorate/keyed";
+import { channelNameOf, type NextQuery, type TargetSpan } from "@quorate/keyed";
 
 /** A lane with this many channels takes no more. */
 const LANE_CHANNELS_MAX = new Knob("effects.laneChannelsMax", 128);
@@ -17,9 +17,9 @@ export class Lanes {
   }
 
   /** The channel leaves the lane in which it was. */
-  enter({ channel, id }: { readonly channel: string; readonly id: number }, lane: Lane): void {
+  enter(first: { readonly channel: string; readonly id: number }, lane: Lane): void {
     const name = typeof lane === "string" ? lane : `${lane.machine}@${lane.from}@${lane.end}`;
-    this.#busy.set(channel, { first: id, lane, name });
+    this.#busy.set(channelNameOf(first), { first: first.id, lane, name });
   }
 
   leave(channel: string): void {

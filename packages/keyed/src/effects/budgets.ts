@@ -1,5 +1,6 @@
 import type { Channel } from "./channel.ts";
-import type { Exchange, PendingEffect } from "./messages.ts";
+import { LOG } from "@quorate/machine";
+import { type Exchange, type PendingEffect } from "./messages.ts";
 
 /** All these limits decide results, so other values need a new version of the machine. */
 const CHANNEL_EFFECTS_MAX = 1_000;
@@ -13,6 +14,9 @@ const EXCHANGE_BYTES_MAX = 128 << 20;
 const SHARED_EFFECTS = 2 * EXCHANGE_EFFECTS_MAX;
 /** An exchange with fewer effects can always send, whatever others have piled up. */
 const EXCHANGE_EFFECTS_MIN = 100;
+/** For the appends of a group to one log, which also have `BYTES_MAX`. Those to all logs may be four times as many. */
+const APPENDS_MAX = 100_000;
+const ALL_LOGS_FACTOR = 4;
 
 interface Account {
   effects: number;
@@ -22,15 +26,22 @@ interface Account {
 
 const NOTHING: Readonly<Account> = { effects: 0, bytes: 0, barriers: 0 };
 
-/** Counts the pending effects of a log by sender, target and exchange (rules 51 and 52). */
+/** Counts the pending effects of a log by sender, target and exchange (rules 51 and 52), and appends apart (rule 71). */
 export class Budgets {
   readonly #total: Account = { ...NOTHING };
   readonly #senders = new Map<string, Account>();
   readonly #targets = new Map<string, Account>();
   readonly #origins = new Map<string, Account>();
+  readonly #allLogs: Account = { ...NOTHING };
+  readonly #logs = new Map<string, Account>();
 
   /** Books an effect that is added (1) or removed (-1). */
   book(channel: Channel, effect: PendingEffect, sign: 1 | -1): void {
+    if (channel.machine === LOG) {
+      addTo(this.#allLogs, effect, sign);
+      bookIn(this.#logs, channel.to, effect, sign);
+      return;
+    }
     addTo(this.#total, effect, sign);
     bookIn(this.#senders, channel.from, effect, sign);
     bookIn(this.#targets, channel.to, effect, sign);
@@ -39,6 +50,8 @@ export class Budgets {
 
   /** The largest part of its limit that a channel, its sender or its target uses. */
   loadOf(channel: Channel): number {
+    if (channel.machine === LOG)
+      return Math.max(appendLoadOf(this.#logs.get(channel.to)), appendLoadOf(this.#allLogs) / ALL_LOGS_FACTOR);
     return loadOf(channel.ids.length, this.#senders.get(channel.from), this.#targets.get(channel.to));
   }
 
@@ -95,6 +108,10 @@ function loadOf(length: number, one = NOTHING, other = NOTHING): number {
     Math.max(one.effects, other.effects) / EFFECTS_MAX,
     Math.max(one.bytes, other.bytes) / BYTES_MAX,
   );
+}
+
+function appendLoadOf({ effects, bytes } = NOTHING): number {
+  return Math.max(effects / APPENDS_MAX, bytes / BYTES_MAX);
 }
 
 /** In effects, of which large ones count as several. */

@@ -1,8 +1,9 @@
-import { routingKeyOfRoom } from "@quorate/ranges";
-import { routeOf } from "@quorate/machine";
+import { LOG_KEYSPACES, routingKeyOfRoom, tenantPrefix } from "@quorate/ranges";
+import { channelOf, LOG, routeOf } from "@quorate/machine";
 
-/** The pending effects of one sender for one target. */
+/** The pending effects of one sender for one target, or those of all senders for one log. */
 export interface Channel {
+  readonly name: string;
   /** In ascending order. */
   readonly ids: number[];
   /** The sender and the target, as `MACHINE@KEY`. No machine has `@` in its name. */
@@ -15,15 +16,33 @@ export interface Channel {
   readonly routingKey: string;
 }
 
+/** A busy sender asks for the same route again and again. */
+let lastShared = { route: "", name: "" };
+
+/** Returns the name of the channel in which an effect waits. All appends of a group to one log share one (rule 67). */
+export function channelNameOf({ channel: route }: { readonly channel: string }): string {
+  if (route === lastShared.route) return lastShared.name;
+  if (!route.includes(LOG)) return route;
+  const [, , machine, log] = routeOf(route);
+  if (machine !== LOG) return route;
+  lastShared = { route, name: channelOf(["", "", LOG, log]) };
+  return lastShared.name;
+}
+
+export function routingKeyOfTarget(machine: string, key: string): string {
+  return machine === LOG ? tenantPrefix(LOG_KEYSPACES + key, "") : routingKeyOfRoom(key);
+}
+
 export function emptyChannel(name: string): Channel {
   const [fromMachine, fromKey, machine, key] = routeOf(name);
   const from = `${fromMachine}@${fromKey}`;
   return {
+    name,
     ids: [],
     from,
     origin: from,
     to: `${machine}@${key}`,
     machine,
-    routingKey: routingKeyOfRoom(key),
+    routingKey: routingKeyOfTarget(machine, key),
   };
 }

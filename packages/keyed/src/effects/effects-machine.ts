@@ -8,6 +8,7 @@ import {
   type Effect,
   type EffectOutbox,
   type Image,
+  LOG,
   type LogRanges,
   type MachineCall,
   type MachineContext,
@@ -18,13 +19,14 @@ import {
   recordImage,
   recordRestore,
   refuseVersion,
+  REVISION_JUMP,
   routeOf,
   type Settlement,
   type Step,
   type SystemMachine,
 } from "@quorate/machine";
 import { checkGroup, checkId, checkMs, checkNatural } from "../transactions/fields.ts";
-import { emptyChannel } from "./channel.ts";
+import { type Channel, emptyChannel } from "./channel.ts";
 import {
   type Backlog,
   BUDGETS_SINCE,
@@ -71,6 +73,10 @@ export interface EffectsOptions {
 }
 
 const ANSWER_BYTES_MAX = new Knob("effects.answerBytesMax", 256 << 10);
+/** The appends that one round delivers. Rounds grow with the backlog up to this size, so that a log keeps up. */
+const ROUND_BYTES_MAX = new Knob("effects.roundBytesMax", 1 << 20);
+/** About what an effect takes in an answer, besides its texts and bytes. */
+const FIELDS_BYTES = 32;
 const ANSWER_IDS_MAX = new Knob("effects.answerIdsMax", 4_000);
 /**
  * The loads at which timers and deliveries wait. A delivery that causes effects must find space when timers have
@@ -95,7 +101,7 @@ const pendingCodec = messageCodec(pendingField);
 const luggageCodec = tupleCodec(checkTuple(checkGroup, checkLastIds, checkSources));
 const nothing = tupleCodec(checkNull);
 
-/** Keeps the effects that a log has sent, and applies those that it receives (rules 47 to 52). */
+/** Keeps the effects that a log has sent, and applies those that it receives (rules 47 to 52, and 67). */
 export function effectsMachine(options: EffectsOptions): MachineDefinition<EffectsShape> {
   return {
     name: EFFECTS_MACHINE,
@@ -153,8 +159,15 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
 
   isFull(effects: readonly Effect[], isTimer: boolean): boolean {
     const { budgets } = this.#outbox;
-    const channels = [...new Set(effects.map(({ channel }) => channel))].map((name) => this.#outbox.channelNamed(name));
+    const all = [...new Set(effects.map(({ channel }) => channel))].map((channel) =>
+      this.#outbox.channelFor({ channel }),
+    );
     const delivery = isTimer ? null : this.#delivery;
+    // A log waits for no delivery, so a delivery can wait for a log without a deadlock (rule 71).
+    const logLoadMax = isTimer || delivery !== null ? TIMER_LOAD : 1;
+    if (all.some((channel) => channel.machine === LOG && budgets.loadOf(channel) >= logLoadMax)) return true;
+    const channels = all.filter(({ machine }) => machine !== LOG);
+    if (channels.length === 0) return false;
     const loadMax = isTimer ? TIMER_LOAD : delivery === null ? 1 : DELIVERY_LOAD;
     if (this.#version < BUDGETS_SINCE) return channels.some((channel) => budgets.groupLoadOf(channel) >= loadMax);
     // One call has one sender, and at least one effect.
@@ -186,10 +199,12 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
 
   pack(machine: string, span: Span): Uint8Array {
     const moves = (name: string, key: string): boolean => name === machine && hasKey(span, routingKeyOfRoom(key));
-    const sent = [...this.#outbox.channels].flatMap(([channel, { ids }]) => {
-      const [name, key] = routeOf(channel);
-      return moves(name, key) ? [[channel, ids.at(-1)!] as const] : [];
-    });
+    const sent = [...this.#outbox.channels.values()]
+      .flatMap((channel) => [...this.#lastIdsIn(channel)])
+      .filter(([channel]) => {
+        const [name, key] = routeOf(channel);
+        return moves(name, key);
+      });
     const received = this.#receipts.copy((channel) => {
       const [, , name, key] = routeOf(channel);
       return moves(name, key);
@@ -203,6 +218,10 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
     for (const [channel, id] of sent) this.#outbox.add({ channel, bytes: NO_BYTES }, { group, id }, revision);
     this.#receipts.merge(received);
     this.#wake();
+  }
+
+  skipLostIds(): void {
+    this.#outbox.lastId += REVISION_JUMP;
   }
 
   joinLog(log: ActiveMachines): void {
@@ -296,6 +315,10 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
       }
       case "list":
         return { ...answer, effects: fillAnswer(this.#list(query.after, query.onlyFailed)) };
+      case "channel": {
+        const bytesMax = Math.min(ROUND_BYTES_MAX.value, this.#log.resultBytesMax / 4);
+        return { ...answer, effects: fillAnswer(this.#listChannel(query.id), bytesMax) };
+      }
       case "receipts":
         return { ...answer, ids: this.#receipts.idsOf(query.group, ANSWER_IDS_MAX.value) };
       case "finished": {
@@ -350,11 +373,14 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
   #applyToAll(kind: "retry-all" | "drop-all", pattern: RoutePattern): number {
     const outbox = this.#outbox;
     let count = 0;
-    for (const [channel, { ids }] of outbox.channels) {
-      if (!matchesRoute(pattern, channel)) continue;
+    for (const channel of outbox.channels.values()) {
+      const { ids } = channel;
+      const routes = new Set([...this.#lastIdsIn(channel).keys()].filter((route) => matchesRoute(pattern, route)));
+      if (routes.size === 0) continue;
       if (kind === "drop-all") {
-        count += ids.length;
-        outbox.removeUpTo(ids.at(-1)!);
+        const unwanted = ids.filter((id) => routes.has(outbox.get(id)!.channel));
+        count += unwanted.length;
+        outbox.removeAll(channel, unwanted);
       } else if (outbox.get(ids[0]!)!.failures > 0) {
         count += 1;
         outbox.release(ids[0]!);
@@ -364,9 +390,21 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
     return count;
   }
 
-  #backlogOf({ channel: name, exchange }: PendingEffect): Backlog {
+  /** Returns the id of the last effect of each route. Only the channel of a log has several. */
+  #lastIdsIn({ name, machine, ids }: Channel): Map<string, number> {
+    if (machine !== LOG) return new Map([[name, ids.at(-1)!]]);
+    return new Map(ids.map((id) => [this.#outbox.get(id)!.channel, id]));
+  }
+
+  *#listChannel(member: number): Generator<PendingEffect> {
+    const effect = this.#outbox.get(member);
+    if (effect !== undefined) for (const id of this.#outbox.channelFor(effect).ids) yield this.#outbox.get(id)!;
+  }
+
+  #backlogOf(effect: PendingEffect): Backlog {
     const { budgets } = this.#outbox;
-    const channel = this.#outbox.channelNamed(name);
+    const { exchange } = effect;
+    const channel = this.#outbox.channelFor(effect);
     return { load: budgets.loadOf(channel), exchangeSize: budgets.exchangeSize(exchange?.origin ?? channel.from) };
   }
 
@@ -400,13 +438,13 @@ function nameOf({ group, id }: Delivery): string {
   return `${group}:${id}`;
 }
 
-function fillAnswer(effects: Iterable<PendingEffect>): PendingEffect[] {
+function fillAnswer(effects: Iterable<PendingEffect>, bytesMax: number = ANSWER_BYTES_MAX.value): PendingEffect[] {
   const page: PendingEffect[] = [];
   let bytes = 0;
   for (const effect of effects) {
     page.push(effect);
-    bytes += effect.bytes.length + effect.channel.length + effect.reason.length;
-    if (bytes >= ANSWER_BYTES_MAX.value) break;
+    bytes += FIELDS_BYTES + effect.bytes.length + effect.channel.length + effect.reason.length;
+    if (bytes >= bytesMax) break;
   }
   return page;
 }

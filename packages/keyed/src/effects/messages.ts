@@ -117,6 +117,8 @@ export interface NextQuery {
 export type EffectsQuery =
   | NextQuery
   | { readonly kind: "list"; readonly after: number; readonly onlyFailed: boolean }
+  /** The first effects of the channel that has the effect `id`. Only the node itself sends it, for appends. */
+  | { readonly kind: "channel"; readonly id: number }
   | { readonly kind: "receipts"; readonly group: number }
   /** Which of these effects were delivered or dropped. */
   | { readonly kind: "finished"; readonly ids: readonly number[] };
@@ -226,6 +228,7 @@ export const effectsQueries: Codec<EffectsQuery> = messageCodec(
     list: [2, { after: checkNatural, onlyFailed: checkBoolean }],
     receipts: [3, { group: checkGroup }],
     finished: [4, { ids: checkIds }],
+    channel: [6, { id: checkNatural }],
     next: [
       5,
       {

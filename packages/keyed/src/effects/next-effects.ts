@@ -1,8 +1,9 @@
 /** Chooses the effects that the leader sends next (rule 53). The choice is not replicated. */
 import { Knob } from "@quorate/base";
+import { LOG } from "@quorate/machine";
 import { hasKey } from "@quorate/ranges";
 import type { Channel } from "./channel.ts";
-import type { NextQuery, PendingEffect } from "./messages.ts";
+import { type NextQuery, type PendingEffect } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 
 /** The effects of one channel that are sent together. */
@@ -31,9 +32,14 @@ export function* nextEffects(outbox: Outbox, query: NextQuery): Generator<Pendin
   const fresh = chooseFairly(outbox.fresh, isReady, limit);
   const retrying = chooseFairly(outbox.retrying, isReady, limit);
   for (let index = 0; index < Math.max(fresh.length, retrying.length); index++) {
-    const ids = [retrying[index]?.ids.slice(0, 1) ?? [], fresh[index]?.ids.slice(0, RUN_EFFECTS_MAX.value) ?? []];
+    const ids = [retrying[index]?.ids.slice(0, 1) ?? [], runOf(fresh[index])];
     for (const id of ids.flat()) yield outbox.get(id)!;
   }
+}
+
+/** The leader asks for the appends of a channel separately, because it sends far more of them at once. */
+function runOf(channel: Channel | undefined): readonly number[] {
+  return channel?.ids.slice(0, channel.machine === LOG ? 1 : RUN_EFFECTS_MAX.value) ?? [];
 }
 
 /** Takes the oldest channels, but a second one of a sender, an exchange or a target only after the first of all others. */

@@ -1,8 +1,8 @@
 import { DueKeys } from "@quorate/base";
-import type { Effect } from "@quorate/machine";
+import { type Effect, LOG } from "@quorate/machine";
 import { Budgets } from "./budgets.ts";
-import { type Channel, emptyChannel } from "./channel.ts";
-import type { EffectId, Exchange, Failure, PendingEffect } from "./messages.ts";
+import { type Channel, channelNameOf, emptyChannel } from "./channel.ts";
+import { type EffectId, type Exchange, type Failure, type PendingEffect } from "./messages.ts";
 
 /** The effects that a log has not delivered yet. Only the first of a channel can have failed. */
 export class Outbox {
@@ -37,42 +37,55 @@ export class Outbox {
   }
 
   /** Returns an empty channel, which is not stored, if there are no effects in it. */
-  channelNamed(name: string): Channel {
+  channelFor(effect: Pick<Effect, "channel">): Channel {
+    const name = channelNameOf(effect);
     return this.#channels.get(name) ?? emptyChannel(name);
   }
 
   /** A restore or a failover raises the revision, and so keeps the ids of lost effects from being used again. */
-  add({ channel, bytes }: Effect, awaits: EffectId | null, revision: number, exchange?: Exchange): number {
+  add(effect: Effect, awaits: EffectId | null, revision: number, cause?: Exchange): number {
+    const { channel, bytes } = effect;
+    // An append causes nothing, so it belongs to no exchange.
+    const exchange = cause !== undefined && this.channelFor(effect).machine === LOG ? undefined : cause;
     this.lastId = Math.max(this.lastId + 1, revision);
     this.restore({ id: this.lastId, channel, bytes, awaits, failures: 0, reason: "", retryMs: 0, exchange });
     return this.lastId;
   }
 
   restore(effect: PendingEffect): void {
-    const channel = this.channelNamed(effect.channel);
+    const channel = this.channelFor(effect);
     this.#effects.set(effect.id, effect);
     this.budgets.book(channel, effect, 1);
     if (channel.ids.push(effect.id) > 1) return;
-    this.#channels.set(effect.channel, channel);
+    this.#channels.set(channel.name, channel);
     this.#index(effect);
   }
 
   remove(id: number): void {
-    const channel = this.#channels.get(this.#effects.get(id)!.channel)!;
-    this.#removeFrom(channel, channel.ids.lastIndexOf(id), 1);
+    const channel = this.channelFor(this.#effects.get(id)!);
+    this.#take(channel, (ids) => ids.splice(ids.lastIndexOf(id), 1));
   }
 
   /** Removes an effect, if it is still there, and those before it in its channel. */
   removeUpTo(last: number): void {
     const effect = this.#effects.get(last);
     if (effect === undefined) return;
-    const channel = this.#channels.get(effect.channel)!;
-    this.#removeFrom(channel, 0, channel.ids.indexOf(last) + 1);
+    const channel = this.channelFor(effect);
+    this.#take(channel, (ids) => ids.splice(0, ids.indexOf(last) + 1));
+  }
+
+  /** Removes some effects of a channel. */
+  removeAll(channel: Channel, unwanted: readonly number[]): void {
+    const isUnwanted = new Set(unwanted);
+    this.#take(channel, (ids) => {
+      for (const id of ids.splice(0)) if (!isUnwanted.has(id)) ids.push(id);
+      return unwanted;
+    });
   }
 
   fail({ id, reason, pauseMs }: Failure, logTimeMs: number): void {
     const effect = this.#effects.get(id);
-    if (effect === undefined || this.#channels.get(effect.channel)!.ids[0] !== id) return;
+    if (effect === undefined || this.channelFor(effect).ids[0] !== id) return;
     this.#replace({ ...effect, failures: effect.failures + 1, reason, retryMs: logTimeMs + pauseMs });
   }
 
@@ -90,15 +103,16 @@ export class Outbox {
       this.release(this.#channels.get(channel)!.ids[0]!);
   }
 
-  #removeFrom(channel: Channel, start: number, count: number): void {
+  /** @param cut - removes ids from the list, and returns them. */
+  #take(channel: Channel, cut: (ids: number[]) => readonly number[]): void {
     const { ids } = channel;
     const first = this.#effects.get(ids[0]!)!;
     this.#unindex(first);
-    for (const id of ids.splice(start, count)) {
+    for (const id of cut(ids)) {
       this.budgets.book(channel, this.#effects.get(id)!, -1);
       this.#effects.delete(id);
     }
-    if (ids.length === 0) this.#channels.delete(first.channel);
+    if (ids.length === 0) this.#channels.delete(channel.name);
     else this.#index(this.#effects.get(ids[0]!)!);
   }
 
@@ -108,15 +122,18 @@ export class Outbox {
     this.#index(first);
   }
 
-  #index({ channel: name, failures, retryMs, exchange }: PendingEffect): void {
-    const channel = this.#channels.get(name)!;
+  #index(first: PendingEffect): void {
+    const { failures, retryMs, exchange } = first;
+    const channel = this.channelFor(first);
     channel.origin = exchange?.origin ?? channel.from;
-    if (retryMs > 0) this.#waiting.add(name, retryMs);
+    if (retryMs > 0) this.#waiting.add(channel.name, retryMs);
     else (failures === 0 ? this.fresh : this.retrying).add(channel);
   }
 
-  #unindex({ channel, failures, retryMs }: PendingEffect): void {
-    if (retryMs > 0) this.#waiting.remove(channel, retryMs);
-    else (failures === 0 ? this.fresh : this.retrying).delete(this.#channels.get(channel)!);
+  #unindex(first: PendingEffect): void {
+    const { failures, retryMs } = first;
+    const channel = this.channelFor(first);
+    if (retryMs > 0) this.#waiting.remove(channel.name, retryMs);
+    else (failures === 0 ? this.fresh : this.retrying).delete(channel);
   }
 }

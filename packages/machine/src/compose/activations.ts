@@ -75,6 +75,7 @@ export function notifyOfLoss(step: Step, survivingRevision: number, lacksStandby
     if (active.machine.entriesLost === undefined) continue;
     step.runCatching(active, "advance", () => active.machine.entriesLost!(step.at(active), survivingRevision));
   }
+  if (machines.rules.appendsToLogs) machines.outbox?.skipLostIds();
   if (lacksStandby) machines.ranges?.noteMissingReceipts();
 }
 

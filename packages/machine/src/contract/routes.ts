@@ -5,6 +5,8 @@ import { checkText, checkTuple, REASONS } from "@quorate/base";
 export const BACKLOG_FULL: string = REASONS["backlog-full"].words;
 /** The target machine of a job, whose key is then the name of the queue. */
 export const QUEUE = "";
+/** The target machine of an append, whose key is then the name of the log. No machine has `@` in its name. */
+export const LOG = "@log";
 
 /** A sender and a target. A machine without keys has the empty key. */
 export type Route = readonly [fromMachine: string, fromKey: string, toMachine: string, toKey: string];

@@ -52,6 +52,8 @@ export interface Room extends RoomView {
   send<Command>(target: RoomTarget<Command> | string, key: string, command: Uninferred<Command>): void;
   /** Adds a job of up to 32 KiB of JSON to the queue that `jobQueue` returns for this name. */
   addJob(queue: string, data: unknown, options?: RoomJobOptions): void;
+  /** Appends a value of up to 32 KiB to the log that `q.log` returns for this name. */
+  append(log: string, value: unknown): void;
 }
 
 /** A machine made by `keyed`. */
@@ -161,7 +163,7 @@ export interface ReducerFunctions<
   apply(state: State, command: Command, at: At, ...room: Room[]): readonly [State, Result] | readonly [Next, Result];
   /** Whether the functions may read `room.dateMs`. By default, only if the timer has `dueDateMs`. */
   readonly dates?: boolean;
-  /** Whether the functions may call `room.send` and `room.addJob`. The default is false. */
+  /** Whether the functions may call `room.send`, `room.addJob` and `room.append`. The default is false. */
   readonly effects?: boolean;
   /** Changes the state at a certain log time or date, without a command. By default, there is no timer. */
   readonly timer?: Timer;

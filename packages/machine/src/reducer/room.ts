@@ -5,15 +5,17 @@ import {
   checkText,
   checkTuple,
   type Codec,
+  encodeCbor,
   encodeWithMaps,
   findJobChange,
   findJsonLoss,
+  reasonOf,
   REASONS,
   tupleCodec,
 } from "@quorate/base";
 import type { Effect, ExtendedDefinition, LogServices, MachineNeeds, ReducerNeeds } from "../contract/extensions.ts";
 import { rulesOf } from "../contract/log-rules.ts";
-import { channelOf, QUEUE } from "../contract/routes.ts";
+import { channelOf, LOG, QUEUE } from "../contract/routes.ts";
 import { notReady } from "../contract/refuse.ts";
 import type { MachineContext } from "../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../contract/versions.ts";
@@ -27,10 +29,12 @@ export const EFFECT_BYTES_MAX: number = 32 << 10;
 export const CALL_EFFECTS_MAX = 1_000;
 const KEY_LENGTH_MAX = 512;
 const MACHINE_NAME = /^[^@\uD800-\uDFFF]+$/u;
-const QUEUE_NAME = /^[^/\uD800-\uDFFF]+$/u;
+const PATH_PART = /^[^/\uD800-\uDFFF]+$/u;
 const QUEUE_NAME_LENGTH_MAX = 128;
+const LOG_NAME_LENGTH_MAX = 60;
 
 const SEND = { target: argument.anything, key: argument.anything, command: argument.anything };
+const APPEND = { log: argument.anything, value: argument.anything };
 const ADD_JOB = {
   queue: argument.anything,
   data: argument.anything,
@@ -59,6 +63,16 @@ function findJobFlaw(job: unknown, { logVersion }: Log): string {
   if (rules.refusesInexactJobs) return findJobChange(job);
   if (rules.refusesLossyJobs) return findJsonLoss(job);
   return rules.refusesChangedJobs ? findJsonChange(job) : "";
+}
+
+/** The readers of a log decode plain CBOR, so the value must not hold a `PersistentMap`. */
+function encodeLogValue(value: unknown): Uint8Array {
+  try {
+    return encodeCbor(value);
+  } catch (cause) {
+    if (!(cause instanceof TypeError)) throw cause;
+    throw new TypeError(`room.append: the value cannot be stored in a log: ${reasonOf(cause)}`, { cause });
+  }
 }
 
 function usesDates({ dates, timer }: ReducerNeeds): boolean {
@@ -129,7 +143,7 @@ export class CallRoom implements Room {
   readonly addJob = (queue: string, data: unknown, options: RoomJobOptions = {}, ...more: unknown[]): void => {
     if (rulesOf(this.#log.logVersion).checksEffectArguments)
       argument.checkArguments("room.addJob", ADD_JOB, [queue, data, options, ...more]);
-    if (typeof queue !== "string" || queue.length > QUEUE_NAME_LENGTH_MAX || !QUEUE_NAME.test(queue))
+    if (typeof queue !== "string" || queue.length > QUEUE_NAME_LENGTH_MAX || !PATH_PART.test(queue))
       throw new TypeError(`room.addJob: the queue must have 1 to ${QUEUE_NAME_LENGTH_MAX} characters, and no slash.`);
     const loss = data === undefined ? "" : findJobFlaw(data, this.#log);
     if (loss !== "") throw new TypeError(`room.addJob: ${loss}.`);
@@ -139,6 +153,17 @@ export class CallRoom implements Room {
     if (Object.keys(others).length > 0 || (dueDateMs !== null && !(Number.isSafeInteger(dueDateMs) && dueDateMs >= 0)))
       throw new TypeError("room.addJob: the only option is dueDateMs, a whole number of milliseconds since 1970.");
     this.#add("addJob", QUEUE, queue, jobCodec.encode([json, dueDateMs]));
+  };
+
+  readonly append = (log: string, value: unknown, ...more: unknown[]): void => {
+    argument.checkArguments("room.append", APPEND, [log, value, ...more]);
+    if (typeof log !== "string" || log.length > LOG_NAME_LENGTH_MAX || !PATH_PART.test(log))
+      throw new TypeError(
+        `room.append: the log must be a name of 1 to ${LOG_NAME_LENGTH_MAX} characters, without a slash.`,
+      );
+    if (!rulesOf(this.#log.logVersion).appendsToLogs)
+      notReady("room.append works once all nodes run this release. See: quorate upgrade status");
+    this.#add("append", LOG, log, encodeLogValue(value));
   };
 
   /** Adds an effect that another `CallRoom` has checked and encoded. */

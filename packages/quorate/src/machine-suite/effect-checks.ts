@@ -1,5 +1,5 @@
 /** The check of several machines that send effects to each other. */
-import { type Effect, findRefusal, QUEUE, routeOf, type Shape } from "@quorate/machine";
+import { type Effect, findRefusal, LOG, QUEUE, routeOf, type Shape } from "@quorate/machine";
 import { assertSameImage } from "./observed-image.ts";
 import { observeEffect, show } from "./observed.ts";
 import { TestedMachine } from "./subject.ts";
@@ -41,7 +41,7 @@ function runTogether(trials: readonly Trial<Shape>[], subjects: readonly TestedM
 
 function deliver(effect: Effect, trials: readonly Trial<Shape>[], subjects: readonly TestedMachine<Shape>[]): void {
   const [from, , to, key] = routeOf(effect.channel);
-  if (to === QUEUE) return;
+  if (to === QUEUE || to === LOG) return;
   const target = subjects[trials.findIndex(({ definition }) => definition.name === to && definition.positions)];
   try {
     if (target === undefined) throw new Error(`the suite has no keyed machine "${to}"`);

@@ -1,6 +1,6 @@
 /** Compares what two machines produce. Only the bytes decide. They are decoded to explain a difference. */
 import { type Codec, decodeWithMaps, listDifferences, reasonOf, showData } from "@quorate/base";
-import { type Effect, QUEUE, routeOf } from "@quorate/machine";
+import { type Effect, LOG, QUEUE, routeOf } from "@quorate/machine";
 
 /** Longer values are shown by the parts that differ. */
 const SHORT_LENGTH_MAX = 60;
@@ -39,6 +39,7 @@ export function observeEffect({ channel, bytes }: Effect): Observed {
 function decodeEffect({ channel, bytes }: Effect): unknown {
   const [, , to, key] = routeOf(channel);
   const value = decodeOrKeep(decodeWithMaps, bytes);
+  if (to === LOG) return { log: key, value };
   return to === QUEUE ? { queue: key, job: value } : { to, command: value };
 }
 

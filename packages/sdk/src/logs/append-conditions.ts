@@ -2,8 +2,8 @@
 import { QuorateError } from "@quorate/base";
 import {
   type AppendConditions,
-  decodeLatch,
-  encodeLatch,
+  decodeMark,
+  encodeMark,
   encodeReceipt,
   type KeyspaceInTransaction,
   LATCH_KEY,
@@ -91,9 +91,9 @@ export async function appendInTransaction(
   const refusal = checkEnd(log, batch[0]!.conditions.expectedEnd ?? end, end);
   if (refusal !== null) return refusal;
   const latch = latchConditionsOf(batch);
-  const tripped = latch === null ? null : checkGuard(batch, decodeLatch((await keys.get(LATCH_KEY))?.value));
+  const tripped = latch === null ? null : checkGuard(batch, decodeMark((await keys.get(LATCH_KEY))?.value));
   if (tripped !== null) return tripped;
-  if (latch?.setsLatch === true) keys.put(LATCH_KEY, encodeLatch(end.index + batch.length), { ttlMs: LATCH_TTL_MS });
+  if (latch?.setsLatch === true) keys.put(LATCH_KEY, encodeMark(end.index + batch.length), { ttlMs: LATCH_TTL_MS });
   for (const [offset, { entry, conditions }] of batch.entries()) {
     if (conditions.idempotencyKey === undefined) continue;
     const receipt = encodeReceipt(end.index + 1 + offset, entry);

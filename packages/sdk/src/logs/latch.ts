@@ -1,6 +1,6 @@
 /** The latch of a log. With it, the nodes refuse an append if a lock has a claim that the writer has not seen (log rule 20). */
 import { QuorateError } from "@quorate/base";
-import { decodeLatch, entryKey, LATCH_KEY } from "@quorate/kv";
+import { decodeMark, entryKey, LATCH_KEY } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { readEntry, toLogEntry } from "./entries.ts";
 import { persistUntil } from "./failures.ts";
@@ -59,7 +59,7 @@ export class LogLatch {
 }
 
 export async function readLatch(log: StoredLog, options: CallOptions): Promise<number> {
-  return decodeLatch((await log.keys.get(LATCH_KEY, options))?.value);
+  return decodeMark((await log.keys.get(LATCH_KEY, options))?.value);
 }
 
 export function trip(guard: LatchGuard): QuorateError {

@@ -24,6 +24,7 @@ const POSITION_LENGTH = 5;
 
 /** Returns the permissions that a command to the keyspaces requires, alone or as a part of a transaction. */
 export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): readonly Permission[] {
+  if (command.kind === "appendEffects") return ADMIN;
   if (command.kind === "appendEntries") return keyspaceSpanPermissions("write", spanOfAppend(command));
   if (command.kind === "appendIf" || command.kind === "appendLatched")
     return [spanOfAppend(command), ...listConditionKeys(command).map(spanOfKey)].flatMap((span) =>

@@ -1,8 +1,8 @@
 /** The keys and bytes of the entries of a log (docs/internals/protocol-logs.md). */
 import { crc32c } from "@quorate/base";
 
-/** The keyspace of a log has this before the name of the log. */
-export const LOG_KEYSPACES = "log.";
+export { LOG_KEYSPACES } from "@quorate/ranges";
+
 /** The lowest key above those of all entries. */
 export const ENTRIES_END = "entry0";
 
@@ -21,7 +21,7 @@ const TAG_LENGTH_OFFSET = 9;
 const TAG_OFFSET = 10;
 const CHECKSUM_OFFSET = 8;
 const RECEIPT_BYTES = 12;
-const LATCH_BYTES = 8;
+const NUMBER_BYTES = 8;
 
 export interface EntryContent {
   /** The revision of the previous entry; 0 if one command or transaction wrote both, or if there is none. */
@@ -90,13 +90,19 @@ export function readReceipt(receipt: Uint8Array, entry: Uint8Array): { index: nu
   return { index: view.getFloat64(0), isSame: view.getUint32(CHECKSUM_OFFSET) === crc32c(entry) >>> 0 };
 }
 
-export function encodeLatch(index: number): Uint8Array {
-  const view = new DataView(new ArrayBuffer(LATCH_BYTES));
-  view.setFloat64(0, index);
+/** Has the id of the last effect of a group that the log has taken (rule 68). It too lies above all entries. */
+export function cursorKey(group: number): string {
+  return `from/${group}`;
+}
+
+/** Returns the value of the latch or of a cursor. */
+export function encodeMark(number: number): Uint8Array {
+  const view = new DataView(new ArrayBuffer(NUMBER_BYTES));
+  view.setFloat64(0, number);
   return new Uint8Array(view.buffer);
 }
 
-/** Returns 0 if the log has no latch. Any writer of the keyspace can put other bytes there, which must not fault the machine. */
-export function decodeLatch(bytes: Uint8Array | undefined): number {
-  return bytes?.length === LATCH_BYTES ? new DataView(bytes.buffer, bytes.byteOffset).getFloat64(0) : 0;
+/** Returns 0 if the key is absent. Any writer of the keyspace can put other bytes there, which must not fault the machine. */
+export function decodeMark(bytes: Uint8Array | undefined): number {
+  return bytes?.length === NUMBER_BYTES ? new DataView(bytes.buffer, bytes.byteOffset).getFloat64(0) : 0;
 }

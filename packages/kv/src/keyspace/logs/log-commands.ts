@@ -13,8 +13,9 @@ import {
 import type { Store } from "../../machine/store.ts";
 import { KEYSPACE_NAME_LENGTH_MAX, parseRoutingKey, spanOfRange, tenantSpanOf } from "../routing.ts";
 import {
-  decodeLatch,
-  encodeLatch,
+  cursorKey,
+  decodeMark,
+  encodeMark,
   encodeReceipt,
   ENTRIES_END,
   entryKey,
@@ -56,7 +57,16 @@ export interface AppendLatched extends Omit<AppendIf, "kind"> {
   readonly setsLatch: boolean;
 }
 
-export type Append = AppendEntries | AppendIf | AppendLatched;
+/** Appends the effects of a group, and advances its cursor (rule 68). Without entries, it uses only the cursor. */
+export interface AppendEffects extends Omit<AppendEntries, "kind"> {
+  readonly kind: "appendEffects";
+  readonly source: number;
+  /** The group refuses unless the cursor has this value. */
+  readonly cursor: number;
+  readonly nextCursor: number;
+}
+
+export type Append = AppendEntries | AppendIf | AppendLatched | AppendEffects;
 
 /** Log rule 7: a write that no watch reports. */
 export interface Unwatched {
@@ -69,12 +79,14 @@ export interface Unwatched {
 export const APPENDED_ENTRIES_MAX = 500;
 
 export function isAppend(command: { readonly kind: string }): command is Append {
-  return command.kind === "appendEntries" || command.kind === "appendIf" || command.kind === "appendLatched";
+  const { kind } = command;
+  return kind === "appendEntries" || kind === "appendIf" || kind === "appendLatched" || kind === "appendEffects";
 }
 
-/** Returns the routing keys of the receipts and the latch, as far as an append uses them. */
+/** Returns the routing keys of the receipts, the latch and the cursor, as far as an append uses them. */
 export function listConditionKeys(command: Append): string[] {
   if (command.kind === "appendEntries") return [];
+  if (command.kind === "appendEffects") return [command.prefix + cursorKey(command.source)];
   const keys = command.idempotencyKeys.filter((key) => key !== "").map(receiptKey);
   if (command.kind === "appendLatched") keys.push(LATCH_KEY);
   return keys.map((key) => command.prefix + key);
@@ -111,8 +123,9 @@ export function checkAppend(command: Append): void {
     parsed.tenant + parsed.key !== ""
   )
     throw new TypeError("expected the prefix of a log");
-  if (entries.length === 0 || !entries.every(isEntry)) throw new TypeError("expected entries of a log");
-  if (command.kind === "appendEntries") return;
+  if ((entries.length === 0 && command.kind !== "appendEffects") || !entries.every(isEntry))
+    throw new TypeError("expected entries of a log");
+  if (command.kind === "appendEntries" || command.kind === "appendEffects") return;
   const keys = listConditionKeys(command);
   if (command.idempotencyKeys.length > entries.length || new Set(keys).size < keys.length)
     throw new TypeError("expected different idempotency keys, and at most one for each entry");
@@ -134,7 +147,7 @@ export function checkUnwatched({ operation }: Unwatched): void {
  */
 export function planAppend(store: Store, command: Append, revision: number): { puts: KvTransaction; end: number } {
   const { prefix, known, entries } = command;
-  const [last] = store.statesIn(spanOfAppend(command), "", true);
+  const [last] = entries.length === 0 ? [] : store.statesIn(spanOfAppend(command), "", true);
   if (last === undefined && known > 0) refuse(`${INNER_WORDS["log-ends-earlier"]} ${known}`);
   const lastIndex = last === undefined ? 0 : indexOfEntryKey(last.key.slice(prefix.length));
   if (lastIndex === null) refuse("the keyspace of the log has a key that is not an entry");
@@ -143,7 +156,8 @@ export function planAppend(store: Store, command: Append, revision: number): { p
     const value = offset === 0 ? withLink(entry, lastRevision === revision ? 0 : lastRevision) : entry;
     return { kind: "put", key: prefix + entryKey(lastIndex + 1 + offset), value, flags: 0, ttlMs: 0 };
   });
-  if (command.kind !== "appendEntries") {
+  if (command.kind === "appendEffects") operations.push(planCursor(store, command));
+  else if (command.kind !== "appendEntries") {
     const { expectedIndex, expectedRevision } = command;
     if ((expectedIndex ?? lastIndex) !== lastIndex || (expectedRevision ?? lastRevision) !== lastRevision)
       refuse("the log has another end than expected");
@@ -168,8 +182,14 @@ function planReceipts(
   });
 }
 
+function planCursor(store: Store, { prefix, source, cursor, nextCursor }: AppendEffects): Put {
+  const key = prefix + cursorKey(source);
+  if (decodeMark(store.get(key)?.value) !== cursor) refuse(INNER_WORDS["cursor-moved"]);
+  return { kind: "put", key, value: encodeMark(nextCursor), flags: 0, ttlMs: 0 };
+}
+
 function planLatch(store: Store, { prefix, latchMax, setsLatch }: AppendLatched, end: number): Put[] {
   const key = prefix + LATCH_KEY;
-  if (latchMax !== null && decodeLatch(store.get(key)?.value) > latchMax) refuse("the latch of the log has moved");
-  return setsLatch ? [{ kind: "put", key, value: encodeLatch(end), flags: 0, ttlMs: LATCH_TTL_MS }] : [];
+  if (latchMax !== null && decodeMark(store.get(key)?.value) > latchMax) refuse("the latch of the log has moved");
+  return setsLatch ? [{ kind: "put", key, value: encodeMark(end), flags: 0, ttlMs: LATCH_TTL_MS }] : [];
 }

@@ -1,6 +1,6 @@
 import { hasInnerReason } from "@quorate/base";
 import type { Caller, CallOptions, PlannedCommand, Reply } from "@quorate/machine";
-import { covers, hasKey, KEYSPACE_MACHINE, type Span } from "@quorate/ranges";
+import { covers, hasKey, KEYSPACE_MACHINE, type Span, spanOfKey } from "@quorate/ranges";
 import { type Delete, FLAG_KEYS_ONLY, type Put, type Result } from "../../machine/command.ts";
 import { findSmallerLimit } from "../client/keyspace-client.ts";
 import type { Keyspace } from "../client/keyspace.ts";
@@ -11,6 +11,7 @@ import { Scope } from "../client/scope.ts";
 import { keyspaceCodecs, type KeyspaceShape } from "../machine/messages.ts";
 import {
   type Append,
+  type AppendEffects,
   type AppendIf,
   type AppendLatched,
   listConditionKeys,
@@ -30,6 +31,8 @@ export type LatchConditions = Pick<AppendLatched, "latchMax" | "setsLatch">;
 export type AppendConditions = Pick<AppendIf, "idempotencyKeys" | "expectedIndex" | "expectedRevision">;
 
 const UNCONDITIONAL: AppendConditions = { idempotencyKeys: [], expectedIndex: null, expectedRevision: null };
+
+export type CursorChange = Pick<AppendEffects, "source" | "cursor" | "nextCursor">;
 
 export interface Deletion {
   readonly span: Span;
@@ -65,19 +68,46 @@ export class LogSender {
     const plain: Append = { kind: "appendEntries", prefix: scope.prefix, known, entries };
     let command: Append = conditions === null ? plain : { ...plain, ...conditions, kind: "appendIf" };
     if (latch !== null && this.mayLatch) command = { ...UNCONDITIONAL, ...command, ...latch, kind: "appendLatched" };
-    const span = spanOfAppend(command);
-    const keys = listConditionKeys(command);
     try {
-      const result = await this.#router.ask(span.from, options, async (caller, range, remaining) =>
-        covers(range, span) && keys.every((key) => hasKey(range, key))
-          ? this.#sendIfActive(caller, command, remaining)
-          : null,
+      const result = await this.#askOwner(command, options, (caller, left) =>
+        this.#sendIfActive(caller, command, left),
       );
       return result === null ? null : scope.expect("increment", result).value;
     } catch (error) {
       if (hasCode(error, "REFUSED")) return null;
       throw error;
     }
+  }
+
+  /** Returns the index of the last new entry; null if no single group has the keys (rule 68). */
+  async appendEffects(
+    { name }: Place,
+    known: number,
+    entries: readonly Uint8Array[],
+    change: CursorChange,
+    options: CallOptions,
+  ): Promise<number | null> {
+    const scope = new Scope(name, "");
+    const command: Append = { kind: "appendEffects", prefix: scope.prefix, known, entries, ...change };
+    const result = await this.#askOwner(command, options, (caller, left) => send(caller, command, left));
+    return result === null ? null : scope.expect("increment", result).value;
+  }
+
+  /** Returns the part of a transaction that advances a cursor. */
+  planCursor({ name }: Place, change: CursorChange): PlannedCommand<unknown> {
+    const command: Append = {
+      kind: "appendEffects",
+      prefix: new Scope(name, "").prefix,
+      known: 0,
+      entries: [],
+      ...change,
+    };
+    return {
+      address: KEYSPACE_MACHINE,
+      span: spanOfKey(listConditionKeys(command)[0]!),
+      encode: () => keyspaceCodecs.command.encode(command),
+      decode: () => undefined,
+    };
   }
 
   /** Returns what `append` would have returned for a request that was settled as applied. */
@@ -162,6 +192,19 @@ export class LogSender {
       }
     }
     return true;
+  }
+
+  /** Returns null unless one group has all keys of `command`. */
+  #askOwner(
+    command: Append,
+    options: CallOptions,
+    ask: (caller: Caller, remaining: CallOptions) => Promise<Result | null>,
+  ): Promise<Result | null> {
+    const span = spanOfAppend(command);
+    const keys = listConditionKeys(command);
+    return this.#router.ask(span.from, options, async (caller, range, remaining) =>
+      covers(range, span) && keys.every((key) => hasKey(range, key)) ? ask(caller, remaining) : null,
+    );
   }
 
   async #sendUnwatched(caller: Caller, operation: Put | Delete, readAt: number, options: CallOptions): Promise<Result> {

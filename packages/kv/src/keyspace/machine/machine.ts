@@ -1,4 +1,4 @@
-import { asKnobs } from "@quorate/base";
+import { asKnobs, INNER_WORDS } from "@quorate/base";
 import {
   type At,
   type Draft,
@@ -9,6 +9,7 @@ import {
   type MachineContext,
   type MachineDefinition,
   type Measured,
+  notReady,
   type Preparing,
   refuse,
   type RowMachine,
@@ -154,12 +155,22 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   #append(command: Append, at: At): Result {
-    const { puts, end } = planAppend(this.#store, command, at.revision);
+    const { puts, end } = this.#planAppend(command, at);
     const result = this.#kv.apply(puts, at);
     if (result.kind === "refused") refuse(toReason(result));
     this.#watches.keepCursorsFresh();
     this.#entryCounts?.add(command.prefix, "appended", command.entries.length);
+    const { ranges } = this.#context;
+    // From now on, a backup needs a pause (rule 43).
+    if (command.kind === "appendEffects" && ranges) ranges.isEntangled = true;
     return { kind: "increment", value: end };
+  }
+
+  #planAppend(command: Append, at: At): ReturnType<typeof planAppend> {
+    // The source may be frozen already, so the backup could have an entry without its cause (rule 70).
+    if (command.kind === "appendEffects" && (this.#context.ranges?.pauses?.size ?? 0) > 0)
+      notReady(INNER_WORDS["backup-pause"]);
+    return planAppend(this.#store, command, at.revision);
   }
 
   /** Like a move, this changes the store, but not the history. */
@@ -271,7 +282,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
           if (command.kind === "record") return refuse("a transaction writes a record by its key");
           if (command.kind === "appendEntries" || command.kind === "appendLatched" || command.kind === "unwatched")
             return refuse("a transaction writes an entry by its key");
-          if (command.kind === "appendIf") return this.#draftAppend(command, at);
+          if (command.kind === "appendIf" || command.kind === "appendEffects") return this.#draftAppend(command, at);
           const result = applyOperation(step, command, 0);
           return result.kind === "refused" ? refuse(toReason(result)) : result;
         },
@@ -285,7 +296,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   #draftAppend(command: Append, at: At): Result {
-    const { puts, end } = planAppend(this.#store, command, at.revision);
+    const { puts, end } = this.#planAppend(command, at);
     const result = applyOperation(this.#step, puts, 0);
     return result.kind === "refused" ? refuse(toReason(result)) : { kind: "increment", value: end };
   }

@@ -159,6 +159,11 @@ export const keyspaceCommands: VersionedField<OwnCommand, "log"> = commandUnion<
     since: { log: 10 },
     fields: { ...appendIfFields, latchMax: checkNullable(count), setsLatch: checkBoolean },
   },
+  appendEffects: {
+    number: OWN_KIND + 5,
+    since: { log: 11 },
+    fields: { ...appendFields, source: count, cursor: count, nextCursor: count },
+  },
   unwatched: {
     number: OWN_KIND + 2,
     since: { log: 7 },
@@ -211,7 +216,11 @@ const moved = unionField<MovedEvent>({
 /** Decoding also refuses what needs a single log, or a session. */
 export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<KeyspaceShape[K]> } = {
   command: checkedCodec(
-    extended(kvFields.command, ["record", "appendEntries", "appendIf", "appendLatched", "unwatched"], keyspaceCommands),
+    extended(
+      kvFields.command,
+      ["record", "appendEntries", "appendIf", "appendLatched", "appendEffects", "unwatched"],
+      keyspaceCommands,
+    ),
     checkCommand,
   ),
   result: kvCodecs.result,

@@ -23,6 +23,11 @@ export function spansOfCommand(command: KeyspaceShape["command"]): readonly Acce
         { span: spanOfAppend(command), writes: true, isShared: true },
         ...listConditionKeys(command).map((key) => ({ span: spanOfKey(key), writes: true })),
       ];
+    case "appendEffects": {
+      const spans = listConditionKeys(command).map(spanOfKey);
+      if (command.entries.length > 0) spans.unshift(spanOfAppend(command));
+      return spans.map((span) => ({ span, writes: true }));
+    }
     case "unwatched":
       return spansOfCommand(command.operation);
     case "delete":

@@ -1,0 +1,87 @@
+import { hasInnerReason, Knob, QuorateError } from "@quorate/base";
+import {
+  EFFECTS_MACHINE,
+  effectsAnswers,
+  effectsQueries,
+  type PendingEffect,
+  routingKeyOfTarget,
+} from "@quorate/keyed";
+import { routerOf } from "@quorate/client";
+import { cursorKey } from "@quorate/kv";
+import type { Replica } from "@quorate/log";
+import { type CallOptions, LOG } from "@quorate/machine";
+import { KEYSPACE_MACHINE } from "@quorate/ranges";
+import { EffectAppender, type Quorate } from "@quorate/sdk";
+import { callEffects, queryEffects } from "../runtime/group-calls.ts";
+import { readLocally } from "../runtime/read-locally.ts";
+import { hasStandby } from "../standby/wait-for-standby.ts";
+
+/** For a log without an appender, a round needs two more reads. */
+const APPENDERS_MAX = new Knob("effects.appendersMax", 10_000);
+/** These end by themselves, or once the appender has read the log again. */
+const PASSING = ["backup-pause", "cursor-moved", "log-ends-earlier"] as const;
+
+type Outcome = "done" | QuorateError;
+
+/** Delivers the appends of one group to their logs (rules 67 to 70). */
+export class LogDeliveries {
+  readonly #replica: Replica;
+  readonly #options: CallOptions;
+  /** By log, the least recently used first. */
+  readonly #appenders = new Map<string, EffectAppender>();
+
+  constructor(replica: Replica, options: CallOptions) {
+    this.#replica = replica;
+    this.#options = options;
+  }
+
+  /** Returns the first effects of the channel of `first`; none if that is no longer pending. */
+  async readChannel(first: PendingEffect): Promise<readonly PendingEffect[]> {
+    const query = effectsQueries.encode({ kind: "channel", id: first.id });
+    return effectsAnswers.decode((await readLocally(this.#replica, EFFECTS_MACHINE, query)).bytes).effects;
+  }
+
+  /** Returns the outcomes of the first effects. The others can simply be sent again. */
+  async deliver(quorate: Quorate, log: string, effects: readonly PendingEffect[]): Promise<Outcome[]> {
+    const hasUsed = (id: number): Promise<boolean> => this.#hasUsed(quorate, id);
+    const { doneTo, error } = await this.#appenderOf(log).append(quorate.log(log), effects, hasUsed, this.#options);
+    const outcomes = effects.filter(({ id }) => id <= doneTo).map((): Outcome => "done");
+    if (outcomes.length > 0 && hasStandby(this.#replica)) await this.#awaitStandby(quorate, log);
+    if (error === null || PASSING.some((reason) => hasInnerReason(error.message, reason))) return outcomes;
+    if (error.code !== "BAD_COMMAND") return [...outcomes, error];
+    const message = `the group of the log may not be upgraded yet. See: quorate upgrade status (${error.message})`;
+    return [...outcomes, new QuorateError("NOT_ACTIVE", "not-applied", message)];
+  }
+
+  #appenderOf(log: string): EffectAppender {
+    const appenders = this.#appenders;
+    const appender = appenders.get(log) ?? new EffectAppender(this.#replica.group);
+    appenders.delete(log);
+    appenders.set(log, appender);
+    if (appenders.size > APPENDERS_MAX.value) appenders.delete(appenders.keys().next().value!);
+    return appender;
+  }
+
+  /** Both reads are linearizable, because another leader may have delivered what this replica has not applied yet. */
+  async #hasUsed(quorate: Quorate, id: number): Promise<boolean> {
+    const { group } = this.#replica;
+    const pending = await queryEffects(
+      quorate,
+      group,
+      { kind: "list", after: id - 1, onlyFailed: false },
+      this.#options,
+    );
+    if (pending.effects[0]?.id === id) return true;
+    return (await queryEffects(quorate, group, { kind: "finished", ids: [id] }, this.#options)).ids.length > 0;
+  }
+
+  /**
+   * A failover must not keep the settlement and lose the entries (standby rule 12). A leader answers each command of
+   * `quorate.effects` only once its standby has caught up, also this one, which changes nothing.
+   */
+  async #awaitStandby(quorate: Quorate, log: string): Promise<void> {
+    const key = routingKeyOfTarget(LOG, log) + cursorKey(this.#replica.group);
+    const { group } = await routerOf(quorate.client).locate(KEYSPACE_MACHINE, key, this.#options);
+    await callEffects(quorate, group, { kind: "settle", doneTo: 0, failure: null }, this.#options);
+  }
+}
