@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { APP_MACHINE, appMachine, codeMachine } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
-import { kvMachine } from "@quorate/kv";
+import { cursorKey, entryKey, kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
-import { routingKeyOfRoom } from "@quorate/ranges";
+import { KEYSPACE_MACHINE, routingKeyOfRoom, tenantPrefix } from "@quorate/ranges";
 import { watchQuery } from "@quorate/sdk/client-exports";
 import { type Mishap, runnerFaultsOf, simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import {
   definitionsOf,
+  FEED,
   formatOf,
   loadRelease,
   MACHINES,
@@ -18,6 +19,7 @@ import {
   splitAddress,
 } from "./rooms/code.ts";
 import { DEPLOYED_COMMANDS, KEYED_COMMANDS } from "./rooms/commands.ts";
+import type { Past } from "./rooms/past.ts";
 import { CONDITIONS, type Kind, RoomsModel } from "./rooms/rooms-model.ts";
 
 /** With small results, a room of a few KiB is large. */
@@ -61,6 +63,20 @@ function keyedKind({ cover }: Run): Kind {
 }
 
 class KeyedModel extends RoomsModel {
+  /** The log has the steps of each room, once and in order. */
+  protected override async judgeAtRest(past: Past): Promise<void> {
+    const log = this.witness.log(FEED);
+    const tags = new Map(KEYED_ROOMS.map((room) => [room, [] as string[]]));
+    for (let page = await log.read(); page.length > 0; page = await log.read({ after: page.at(-1).position }))
+      for (const { value } of page) tags.get(value[0])!.push(value[1]);
+    for (const [room, appended] of tags)
+      assert.deepEqual(
+        appended,
+        past.stepsOf(room).map(({ entry }) => entry.tag),
+        `the appends of ${room}`,
+      );
+  }
+
   /** A new client calls some rooms, and closes. */
   async visit(_caller: Caller, calls) {
     const client = this.run.connect();
@@ -93,10 +109,16 @@ testModel("keyed machines do what their calls, timers, effects and sessions say,
   start: (run) => new KeyedModel(run, keyedKind(run)),
   cluster: { ...SMALL_RESULTS, machines: Object.values(MACHINES) },
   client: { sessionTtlMs: 4_000 },
-  targets: [...KEYED_ROOMS, "archive:plain:a"].map((room) => ({
-    machine: splitAddress(room)[0],
-    key: routingKeyOfRoom(room.slice(room.indexOf(":") + 1)),
-  })),
+  targets: [
+    ...[...KEYED_ROOMS, "archive:plain:a"].map((room) => ({
+      machine: splitAddress(room)[0],
+      key: routingKeyOfRoom(room.slice(room.indexOf(":") + 1)),
+    })),
+    ...[entryKey(5), cursorKey(2)].map((key) => ({
+      machine: KEYSPACE_MACHINE,
+      key: tenantPrefix(`log.${FEED}`, "") + key,
+    })),
+  ],
 });
 
 // ── deployed rooms ──

@@ -47,6 +47,8 @@ export const PADDING = "x".repeat(RESULT_BYTES_MAX);
 export const ROOM_BYTES_MAX = 1 << 20;
 export const ON_PURPOSE = "fails on purpose";
 export const QUEUE = "notes";
+/** Each reducer appends its address and the tag of each entry of its journal. */
+export const FEED = "feed";
 
 /** The address of a room is its name and its id, such as `plain:a/1`. */
 export const splitAddress = (address: string) => address.split(":") as [name: string, id: string];
@@ -74,6 +76,7 @@ function reduce(state, action: Action, { logTimeMs, session }, self, ending = {}
   if (action.deletes) self.send(MACHINES.archive, `${state.name}:${self.key}`, journal);
   // A target is a machine, or its name.
   const send = (name, id, sent) => self.send(id.length === 1 ? name : MACHINES[name], id, sent);
+  if (!action.isSilent) self.append(FEED, [`${state.name}:${self.key}`, action.tag]);
   causeEffects(action, dateMs, send, (data, options) => self.addJob(QUEUE, data, options));
   if (action.isSilent) return [state, null];
   const { timer: set } = action;

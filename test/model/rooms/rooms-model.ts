@@ -371,8 +371,11 @@ export class RoomsModel {
     this.gone.set(client, this.dateMs);
   }
 
+  protected async judgeAtRest(_past: Past): Promise<void> {}
+
   async end(): Promise<void> {
     const past = await this.#awaitRest();
+    await this.judgeAtRest(past);
     for (const judge of this.#judges) judge(past);
     // All copies catch up, also those that have rested since long ago.
     while (this.#watchers.stopped.length > 0) this.resumeWatching(this.run.callers[0]!);

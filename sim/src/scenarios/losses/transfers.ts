@@ -21,7 +21,7 @@ import type { ScenarioRun } from "../scenario.ts";
 
 interface Entry {
   readonly id: string;
-  /** The room that gets the id as an effect. */
+  /** The room that gets the id as an effect. The log `FEED` then gets it too. */
   readonly tell?: string;
 }
 
@@ -33,12 +33,16 @@ export const books: KeyedMachineDefinition<readonly string[], Entry, null> = key
     effects: true,
     initial: [],
     apply(ids, { id, tell }, _at, room) {
-      if (tell !== undefined) room.send("books", tell, { id });
+      if (tell !== undefined) {
+        room.send("books", tell, { id });
+        room.append(FEED, id);
+      }
       return [[...ids, id], null];
     },
   }),
 );
 
+const FEED = "feed";
 const SHELVES = ["a", "m", "z"];
 const OLD = "old";
 
@@ -96,9 +100,19 @@ export class Transfers implements Omit<Workload, "verify"> {
     // A later effect of the channel must arrive, whatever its ends have lost.
     const sender = this.#rooms[0]!;
     await client.keyed(books).at(sender).call(this.#entryOf(sender, "last"), PATIENT);
-    const readInbox = () => client.keyed(books).at(this.#inbox).read(null, PATIENT);
-    await eventually(run.world, "Y16", async () => ((await readInbox()).includes("last") ? "" : "effects are stuck"));
-    const [sent, got] = [contents.rooms.get(sender)!.slice(1), (await readInbox()).slice(0, -1)];
+    const sent = contents.rooms.get(sender)!.slice(1);
+    await this.#checkTarget(sent, () => client.keyed(books).at(this.#inbox).read(null, PATIENT), isWhole);
+    await this.#checkTarget(
+      sent,
+      async () => (await client.log<string>(FEED).read(PATIENT)).map(({ value }) => value),
+      isWhole,
+    );
+  }
+
+  async #checkTarget(sent: readonly string[], read: () => Promise<readonly string[]>, isWhole: boolean): Promise<void> {
+    const run = this.#run;
+    await eventually(run.world, "Y16", async () => ((await read()).includes("last") ? "" : "effects are stuck"));
+    const got = (await read()).slice(0, -1);
     // The repair may have applied the sender's last transaction again, with a new effect. Nothing else runs twice here.
     const first = got.at(-1) === sent.at(-1) ? got.slice(0, -1) : got;
     if (new Set(first).size < first.length || (isWhole && sent.join() !== got.join()))

@@ -12,8 +12,9 @@ import type { Random } from "../random.ts";
 import type { ScenarioRun, Strike, Strikes } from "../scenario.ts";
 import { checkClosedRoom, floodClosedRoom } from "./closed-room.ts";
 import { attemptDated } from "./dated-call.ts";
-import { JOBS, type RelayCommand, relays } from "./relays.ts";
-import { type Copy, roomTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
+import { countAppends, FEED_TARGETS, ticker } from "./feed.ts";
+import { FEED, JOBS, type RelayCommand, relays } from "./relays.ts";
+import { type Copy, roomTarget, succeeds, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 const KEYS = ["a", "b", "c", "d"];
 const COMPARED: PromisedTime = {
@@ -22,9 +23,9 @@ const COMPARED: PromisedTime = {
 };
 const YEAR_MS = 365 * 86_400_000;
 
-/** Rooms with timers at dates send effects and jobs, while clocks jump. */
+/** Rooms with timers at dates send effects, add jobs and append to a log, while clocks jump. */
 export const effects: WorkloadKind = {
-  machines: [relays],
+  machines: [relays, ticker],
   loadMs: 2_500,
   steps: [...STEPS_BY_PROTOCOL.effects, "effects deliver", "effects settle", "decide", "resolve"],
   // Dates follow the clocks of the majority, so this workload sets them itself.
@@ -42,7 +43,7 @@ export const effects: WorkloadKind = {
 };
 
 class Effects extends IgnoringObserver implements Workload {
-  readonly targets: readonly Target[] = KEYS.map((key) => roomTarget(relays.name, key));
+  readonly targets: readonly Target[] = [...KEYS.map((key) => roomTarget(relays.name, key)), ...FEED_TARGETS];
   readonly strikes: Strikes;
   readonly #run: ScenarioRun;
   readonly #cluster: VirtualCluster;
@@ -97,6 +98,7 @@ class Effects extends IgnoringObserver implements Workload {
   async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
     const run = this.#run;
     const [one, other] = [random.pick(KEYS), random.pick(KEYS)].map((key) => client.keyed(relays).at(key));
+    if (random.below(8) === 0) return succeeds(() => client.machine(ticker).call(1 + random.below(3), options));
     if (random.below(5) === 0) {
       const atomic = client.atomic().call(one!, drawCommand(random)).call(other!, drawCommand(random));
       const { outcome } = await attemptDated(this.#cluster, () => atomic.commit(options));
@@ -204,12 +206,17 @@ async function findMissing(run: ScenarioRun, client: VirtualClient): Promise<Pro
     if (number !== (jobs.get(from) ?? 0) + 1) run.fail("Q3", `job ${number} of ${from} follows ${jobs.get(from)}`);
     jobs.set(from, number);
   }
+  const appends = await countAppends(run, client);
+  const ticks = await client.machine(ticker).read(null, PATIENT);
+  if ((appends.get("") ?? 0) !== ticks)
+    return ["Q3", `the log has ${appends.get("")} of the ${ticks} appends of ticker`];
   for (const [index, { flaw }] of rooms.entries()) if (flaw !== null) run.fail(flaw[0], `${KEYS[index]} ${flaw[1]}`);
   for (const [index, { sent, alarm }] of rooms.entries()) {
     const from = KEYS[index]!;
     if (alarm !== null) return ["Q2", `the timer of ${from} has not fired`];
-    for (const to of [...KEYS, JOBS]) {
-      const got = (to === JOBS ? jobs.get(from) : rooms[KEYS.indexOf(to)]!.got[from]) ?? 0;
+    for (const to of [...KEYS, JOBS, FEED]) {
+      const counts = to === JOBS ? jobs : appends;
+      const got = (KEYS.includes(to) ? rooms[KEYS.indexOf(to)]!.got[from] : counts.get(from)) ?? 0;
       if (got !== (sent[to] ?? 0)) return ["Q3", `${to} has ${got} of the ${sent[to] ?? 0} effects of ${from}`];
     }
   }

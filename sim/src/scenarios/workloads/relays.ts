@@ -3,9 +3,11 @@ import { fromReducer, refuse, type Room } from "@quorate/machine";
 import type { InvariantId } from "../../facts/catalogue.ts";
 
 export const JOBS = "jobs";
+/** The log to which rooms append their key and the number of the append. */
+export const FEED = "feed";
 
 export interface Relay {
-  /** By target and by sender: how many effects there were. `JOBS` stands for the queue. */
+  /** By target and by sender: how many effects there were. `JOBS` stands for the queue, and `FEED` for the log. */
   readonly sent: Readonly<Record<string, number>>;
   readonly got: Readonly<Record<string, number>>;
   readonly alarm: { readonly dateMs: number; readonly to: string } | null;
@@ -42,7 +44,7 @@ export const relays: KeyedMachineDefinition<Relay, RelayCommand, number> = keyed
       dueDateMs: ({ alarm }) => alarm?.dateMs ?? Infinity,
       fire(relay, _at, room) {
         const { dateMs, to } = relay.alarm!;
-        const next = send({ ...noteDate(relay, room), alarm: null }, to, room);
+        const next = append(send({ ...noteDate(relay, room), alarm: null }, to, room), room);
         return room.dateMs < dateMs ? withFlaw(next, "Q2", `fired ${dateMs - room.dateMs} ms early`) : next;
       },
     },
@@ -56,7 +58,7 @@ function applyTo(relay: Relay, command: RelayCommand, room: Room): Relay {
     return withFlaw(relay, "Q2", "has an overdue timer");
   switch (command.kind) {
     case "send":
-      return command.to.reduce((next, to) => send(next, to, room, command.via), relay);
+      return command.to.reduce((next, to) => append(send(next, to, room, command.via), room), relay);
     case "exchange":
       return fanOut(relay, command.to, room, command.fan);
     case "alarm":
@@ -69,7 +71,7 @@ function applyTo(relay: Relay, command: RelayCommand, room: Room): Relay {
       if (room.dateMs < relay.shutUntilMs) refuse("shut");
       if (number !== last + 1) return withFlaw(relay, "Q3", `got effect ${number} of ${from} after ${last}`);
       const next = { ...relay, got: { ...relay.got, [from]: number } };
-      return via === "" ? fanOut(next, from, room, fan) : send(next, via, room);
+      return via === "" ? fanOut(next, from, room, fan) : append(send(next, via, room), room);
     }
   }
 }
@@ -85,6 +87,12 @@ function send(relay: Relay, to: string, room: Room, via: string = "", fan: reado
   if (to === JOBS) room.addJob(JOBS, [room.key, number]);
   else room.send("relays", to, { kind: "effect", from: room.key, number, via, fan });
   return { ...relay, sent: { ...relay.sent, [to]: number } };
+}
+
+function append(relay: Relay, room: Room): Relay {
+  const number = (relay.sent[FEED] ?? 0) + 1;
+  room.append(FEED, [room.key, number]);
+  return { ...relay, sent: { ...relay.sent, [FEED]: number } };
 }
 
 function noteDate(relay: Relay, { dateMs }: Room): Relay {
