@@ -10,6 +10,7 @@ const MACHINE = `import { fromReducer, keyed, refuse } from "quorate";
 export const notes = keyed(fromReducer({ name: "notes", version: 1, effects: true, initial: "", apply(text, command, at, room) {
   if (command === "bad") refuse("no bad notes");
   if (command === "send") for (const note of ["bad", "good"]) room.send("notes", "b", note);
+  if (command === "append") room.append("feed", { cents: 5 });
   return [command, null];
 } }));`;
 
@@ -46,9 +47,15 @@ test("an operator sees a failed effect in the status, lists it, retries it and d
     [["--to-key", "b"], /--to-key needs --to/],
     [["--to", "notes", "--to-key", ""], /--to-key is empty/],
     [["--to", "notes", "--to", "other"], /only once/],
+    [["--to", "notes", "--to-log", "feed"], /one target/],
     [["--to-queue", "b"], /no such pending effect/],
   ] as const)
     assert.match((await run("effect", "drop", ...flags)).stderr, message);
   assert.equal((await run("effect", "drop", "--to", "notes", "--to-key", "b")).stdout, "6 effects dropped\n");
   assert.deepEqual(await list("--all"), []);
+
+  await q.keyspace("log.feed").put("entry/x", "no entry");
+  await notes.at("a").call("append");
+  assert.match((await run("effect", "list", "--to-log", "feed")).stdout, /notes "a" +log "feed" +\{ cents: 5 \}/);
+  assert.equal((await run("effect", "drop", "--to-log", "feed")).stdout, "1 effect dropped\n");
 });

@@ -131,3 +131,33 @@ test("version 1 stores no exchange", () => {
   assert.deepEqual(old.image(), plain.image());
   assert.notDeepEqual(present.image(), plain.image());
 });
+
+const appendOf = (from: string, log: string, bytes = NO_BYTES) => ({
+  channel: JSON.stringify(["m", from, "@log", log]),
+  bytes,
+});
+
+test("rule 71: the rooms of a group share 100,000 appends to a log, and timers and deliveries get as many again", () => {
+  const { machine, during, add, isFull } = start();
+  const isLogFull = (isTimer: boolean) => machine.isFull([appendOf("other", "feed")], isTimer);
+  const levels = [99_999, 1, 100_000].map((count) => {
+    add(count, () => appendOf("a", "feed"));
+    return { command: isLogFull(false), timer: isLogFull(true), delivery: during({ load: 9 }, () => isLogFull(false)) };
+  });
+  assert.deepEqual(levels, [
+    { command: false, timer: false, delivery: false },
+    { command: true, timer: false, delivery: false },
+    { command: true, timer: true, delivery: true },
+  ]);
+  assert.equal(machine.isFull([appendOf("a", "free")], false), false);
+  assert.equal(isFull("a", "b"), false, "appends take no space from other effects");
+});
+
+test("rule 71: the appends to one log may have 32 MiB, and those to all logs 128 MiB", () => {
+  const { machine, add } = start();
+  const fullLogs = ["a", "b", "c", "d"].map((log) => {
+    add(32, () => appendOf("a", log, MEBIBYTE));
+    return [..."abcde"].filter((each) => machine.isFull([appendOf("a", each)], false)).join("");
+  });
+  assert.deepEqual(fullLogs, ["a", "ab", "abc", "abcde"]);
+});

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeCbor, encodeCbor } from "@quorate/base";
-import { EFFECTS_MACHINE, effectsCommands, effectsMachine, keyed } from "@quorate/keyed";
-import { fromReducer, QUEUE, routeOf } from "@quorate/machine";
+import { decodeCbor, encodeCbor, encodeTuple } from "@quorate/base";
+import { EFFECTS_MACHINE, effectsCommands, effectsMachine, type EffectsMachine, keyed } from "@quorate/keyed";
+import { fromReducer, machinesOf, QUEUE, REVISION_JUMP, routeOf } from "@quorate/machine";
 import { routingKeyOfRoom } from "@quorate/ranges";
 import { EffectsMachine } from "../../../packages/keyed/src/effects/effects-machine.ts";
 import { pendingField } from "../../../packages/keyed/src/effects/messages.ts";
@@ -235,4 +235,33 @@ test("only the built-in machine takes a command for a delivery", () => {
   const imitation = fromReducer({ name: "imitation", version: 1, initial: 0, apply: (state) => [state, "own"] });
   const other = new MailGroup({ machines: [imitation] });
   assert.equal(decodeCbor(other.send("imitation", encodeCbor(delivery)).bytes), "own");
+});
+
+test("rule 69: a failover reuses no id, even if the ids have run far ahead of the revision", () => {
+  const group = new MailGroup();
+  const [{ machine }] = machinesOf(group.composite).all.filter(
+    ({ definition }) => definition.name === "quorate.effects",
+  );
+  const lastId = 5 * REVISION_JUMP;
+  (machine as EffectsMachine).restoreHead(encodeTuple([lastId, [], [], []]));
+  group.failOver();
+  machinesOf(group.composite).outbox!.add(
+    [{ channel: JSON.stringify(["rooms", "a", "@log", "feed"]), bytes: Uint8Array.of(1) }],
+    group.revision,
+  );
+  assert.ok(group.effects().effects[0]!.id > lastId + REVISION_JUMP);
+});
+
+test("rule 67: a restored group has the appends of all its rooms in one channel, in their order", () => {
+  const group = new MailGroup();
+  for (const key of ["a", "b", "a"]) group.call(key, { append: [key] });
+  group.restart();
+  const [first] = group.effects().effects;
+  const { effects } = group.effects({ kind: "channel", id: first!.id });
+  assert.deepEqual(
+    effects.map(({ bytes }) => decodeCbor(bytes)),
+    ["a", "b", "a"],
+  );
+  assert.equal(group.effect({ kind: "settle", doneTo: effects[1]!.id, failure: null }), "done");
+  assert.deepEqual(group.effects().effects, effects.slice(2));
 });

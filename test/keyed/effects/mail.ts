@@ -12,12 +12,16 @@ import {
 import { DATE_MACHINE, dateMachine, fromReducer } from "@quorate/machine";
 import { Group, recorder } from "../../machine/keyed-group.ts";
 
-/** `{ to, say }` sends an effect, and `{ dateMs }` sets the timer. Other commands are those of `recorder`. */
+/** `{ to, say }` sends an effect, `{ append }` appends a list of values, and `{ dateMs }` sets the timer. Other commands are those of `recorder`. */
 export const mailer = {
   ...recorder,
   effects: true,
   apply(state, command, at, room) {
     if (command.dateMs !== undefined) return [{ ...state, dateMs: command.dateMs }, null];
+    if (command.append !== undefined) {
+      for (const value of command.append) room.append("feed", value);
+      return [state, null];
+    }
     if (command.to === undefined) return recorder.apply(state, command, at);
     room.send(command.machine ?? "rooms", command.to, command.say);
     return [{ ...state, seen: `${state.seen}<sent>` }, command.result ?? null];

@@ -113,3 +113,9 @@ test("the date needs the field of the reducer or a date timer, and a log that kn
   assert.throws(() => roomOf({ timer: {} }).dateMs, /add "dates: true"/);
   assert.throws(() => roomOf({ dates: true }, { date: { nowMs: null } }).dateMs, isNotReady);
 });
+
+test("room.append waits for version 11 of the log, and refuses surplus arguments", () => {
+  assert.throws(() => roomOf(undefined, { ...SERVICES, logVersion: 10 }).append("feed", 1), isNotReady);
+  assert.throws(() => roomOf().append("feed", 1, { idempotencyKey: "a" }), /room\.append/);
+  assert.throws(() => roomOf({}).append("feed", 1), /add "effects: true"/);
+});

@@ -178,7 +178,6 @@ export class Courier {
     const { group } = this.#replica;
     const { clock } = this.#context;
     const run = cutRun(isAppend(firsts[0]!) ? await this.#logs.readChannel(firsts[0]!) : firsts);
-    if (run.length === 0) return true;
     const { id, awaits } = run[0]!;
     const pauseMs = slowdownMs(run);
     if (pauseMs > 0) {

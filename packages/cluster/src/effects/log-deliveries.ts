@@ -16,6 +16,8 @@ import { callEffects, queryEffects } from "../runtime/group-calls.ts";
 import { readLocally } from "../runtime/read-locally.ts";
 import { hasStandby } from "../standby/wait-for-standby.ts";
 
+const ROUND_BYTES_MAX = new Knob("effects.roundBytesMax", 4 << 20);
+const ROUND_EFFECTS_MAX = new Knob("effects.roundEffectsMax", 40_000);
 /** For a log without an appender, a round needs two more reads. */
 const APPENDERS_MAX = new Knob("effects.appendersMax", 10_000);
 /** These end by themselves, or once the appender has read the log again. */
@@ -35,10 +37,19 @@ export class LogDeliveries {
     this.#options = options;
   }
 
-  /** Returns the first effects of the channel of `first`; none if that is no longer pending. */
+  /** Returns the effects of one round, from `first` on. Rounds grow with the backlog, so that a log keeps up. */
   async readChannel(first: PendingEffect): Promise<readonly PendingEffect[]> {
-    const query = effectsQueries.encode({ kind: "channel", id: first.id });
-    return effectsAnswers.decode((await readLocally(this.#replica, EFFECTS_MACHINE, query)).bytes).effects;
+    const round = [first];
+    for (let bytes = 0; bytes < ROUND_BYTES_MAX.value && round.length < ROUND_EFFECTS_MAX.value;) {
+      const query = effectsQueries.encode({ kind: "channel", id: round.at(-1)!.id });
+      const { effects } = effectsAnswers.decode((await readLocally(this.#replica, EFFECTS_MACHINE, query)).bytes);
+      if (effects.length <= 1) break;
+      for (const effect of effects.slice(1)) {
+        round.push(effect);
+        bytes += effect.bytes.length;
+      }
+    }
+    return round;
   }
 
   /** Returns the outcomes of the first effects. The others can simply be sent again. */

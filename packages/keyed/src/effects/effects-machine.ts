@@ -73,10 +73,6 @@ export interface EffectsOptions {
 }
 
 const ANSWER_BYTES_MAX = new Knob("effects.answerBytesMax", 256 << 10);
-/** The appends that one round delivers. Rounds grow with the backlog up to this size, so that a log keeps up. */
-const ROUND_BYTES_MAX = new Knob("effects.roundBytesMax", 1 << 20);
-/** About what an effect takes in an answer, besides its texts and bytes. */
-const FIELDS_BYTES = 32;
 const ANSWER_IDS_MAX = new Knob("effects.answerIdsMax", 4_000);
 /**
  * The loads at which timers and deliveries wait. A delivery that causes effects must find space when timers have
@@ -315,10 +311,8 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
       }
       case "list":
         return { ...answer, effects: fillAnswer(this.#list(query.after, query.onlyFailed)) };
-      case "channel": {
-        const bytesMax = Math.min(ROUND_BYTES_MAX.value, this.#log.resultBytesMax / 4);
-        return { ...answer, effects: fillAnswer(this.#listChannel(query.id), bytesMax) };
-      }
+      case "channel":
+        return { ...answer, effects: fillAnswer(this.#listChannel(query.id)) };
       case "receipts":
         return { ...answer, ids: this.#receipts.idsOf(query.group, ANSWER_IDS_MAX.value) };
       case "finished": {
@@ -396,9 +390,11 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
     return new Map(ids.map((id) => [this.#outbox.get(id)!.channel, id]));
   }
 
-  *#listChannel(member: number): Generator<PendingEffect> {
-    const effect = this.#outbox.get(member);
-    if (effect !== undefined) for (const id of this.#outbox.channelFor(effect).ids) yield this.#outbox.get(id)!;
+  *#listChannel(from: number): Generator<PendingEffect> {
+    const first = this.#outbox.get(from);
+    if (first === undefined) return;
+    const { ids } = this.#outbox.channelFor(first);
+    for (let place = ids.indexOf(from); place < ids.length; place++) yield this.#outbox.get(ids[place]!)!;
   }
 
   #backlogOf(effect: PendingEffect): Backlog {
@@ -438,13 +434,13 @@ function nameOf({ group, id }: Delivery): string {
   return `${group}:${id}`;
 }
 
-function fillAnswer(effects: Iterable<PendingEffect>, bytesMax: number = ANSWER_BYTES_MAX.value): PendingEffect[] {
+function fillAnswer(effects: Iterable<PendingEffect>): PendingEffect[] {
   const page: PendingEffect[] = [];
   let bytes = 0;
   for (const effect of effects) {
     page.push(effect);
-    bytes += FIELDS_BYTES + effect.bytes.length + effect.channel.length + effect.reason.length;
-    if (bytes >= bytesMax) break;
+    bytes += effect.bytes.length + effect.channel.length + effect.reason.length;
+    if (bytes >= ANSWER_BYTES_MAX.value) break;
   }
   return page;
 }

@@ -117,7 +117,7 @@ export interface NextQuery {
 export type EffectsQuery =
   | NextQuery
   | { readonly kind: "list"; readonly after: number; readonly onlyFailed: boolean }
-  /** The first effects of the channel that has the effect `id`. Only the node itself sends it, for appends. */
+  /** The effect `id`, and those after it in its channel. Only the node itself sends it, for appends. */
   | { readonly kind: "channel"; readonly id: number }
   | { readonly kind: "receipts"; readonly group: number }
   /** Which of these effects were delivered or dropped. */
