@@ -17,6 +17,8 @@ export class Audit {
   readonly reports: Map<number, readonly StateDigest[]> = new Map();
   /** The digests of the majority, if the log has them. */
   seal: readonly StateDigest[] | null = null;
+  /** `Audits.agreedTo` when this audit began. */
+  agreedToBefore = 0;
   /** The number of bytes that were read so far. */
   bytes = 0;
   /** How long it has taken so far to freeze and read the state. */

@@ -125,6 +125,9 @@ export class Audits {
     const sealed = this.find(sealSlot);
     if (sealed !== undefined) {
       sealed.seal = seal;
+      // This replica may have learned the seal late, and meanwhile agreed with peers that replay with the same changed code.
+      const isRefuted = sealed.isComplete && sealed.findDifference(seal) !== null && !this.#parts.context.isTrusted;
+      if (isRefuted) this.agreedTo = Math.min(this.agreedTo, sealed.agreedToBefore);
       this.#judge(sealed);
     }
     if (scope === Scope.none || this.#wrong !== null) return;
@@ -187,6 +190,7 @@ export class Audits {
     const { context, applier } = this.#parts;
     const beganMs = context.clock.nowMs();
     const audit = new Audit(slot, applier.composite, isFull, this.#nowMs);
+    audit.agreedToBefore = this.agreedTo;
     this.#charge(audit, beganMs);
     this.#audits.push(audit);
     this.#unfinished.push(audit);
