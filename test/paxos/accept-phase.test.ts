@@ -40,9 +40,9 @@ test("the window is limited in slots and bytes, but an empty one takes any batch
 
 test("new entries are sent once, in messages within the limits", () => {
   const { accepts, takeSlots } = createLeader([6, 4, 1, 11, 1, 1, 1, 1], { messageBytesMax: 10, messageEntriesMax: 3 });
-  accepts.sendNew();
+  accepts.sendToAll();
   assert.deepEqual(takeSlots(), [[1, 2], [3], [4], [5, 6, 7], [8]]);
-  accepts.sendNew();
+  accepts.sendToAll();
   assert.deepEqual(takeSlots(), []);
 });
 
@@ -57,7 +57,7 @@ test("slots learned from another node are neither sent, nor acknowledged, nor co
     accepts.openSlot = 3;
     chooseTo(core, learnedTo);
     accepts.skipLearnedSlots();
-    accepts.sendNew();
+    accepts.sendToAll();
     assert.deepEqual(
       [accepts.ackFrom, accepts.nextSlot, accepts.openSlot, accepts.changeSlot, accepts.bytesInFlight, takeSlots()],
       [learnedTo + 1, nextSlot, waitingSlot, waitingSlot, bytesInFlight, sent],
@@ -75,7 +75,7 @@ test("the leader's own votes count only once they are durable, for its own disk,
 
 test("entries are sent again if a follower reports the same gap twice", () => {
   const { core, accepts, takeSlots } = createLeader([1, 1, 1]);
-  accepts.sendNew();
+  accepts.sendToAll();
   takeSlots();
   const resentFor = (acceptedTo: number) => (accepts.resendLost(peerOf(core, 2), acceptedTo, false), takeSlots());
   assert.deepEqual([1, 1, 2, 3, 3].map(resentFor), [[], [[2, 3]], [], [], []]);
@@ -87,7 +87,7 @@ test("entries are sent again if a follower reports the same gap twice", () => {
 
 test("on a slow link, only entries that were sent before the previous report count as lost", () => {
   const { core, accepts, propose, takeSlots } = createLeader([1]);
-  const resent = () => (accepts.sendNew(), takeSlots(), accepts.resendLost(peerOf(core, 2), 1, true), takeSlots());
+  const resent = () => (accepts.sendToAll(), takeSlots(), accepts.resendLost(peerOf(core, 2), 1, true), takeSlots());
   resent();
   propose(entryOf(2));
   assert.deepEqual([resent(), resent()], [[], [[2]]]);
@@ -115,15 +115,15 @@ test("rule 63: of the chosen entries, only as many stay in memory as one message
 
 test("a chosen entry frees its bytes in the window", () => {
   const { core, accepts } = createLeader([6, 3], { windowBytesMax: 10 });
-  accepts.recordChosen(core.votes.get(1)!);
+  accepts.recordChosen(core.votes.get(1)!, 0b11);
   chooseTo(core, 1);
   assert.deepEqual([accepts.hasRoom(7), accepts.hasRoom(8)], [true, false]);
 });
 
 test("only a new entry counts as a message to all members, and an unsent one is never sent as lost", () => {
   const { core, accepts, propose, takeSlots } = createLeader([1]);
-  for (core.nowMs of [5, 9]) accepts.sendNew();
+  for (core.nowMs of [5, 9]) accepts.sendToAll();
   propose(entryOf(2));
   for (let report = 0; report < 2; report++) accepts.resendLost(peerOf(core, 2), 0, false);
-  assert.deepEqual([accepts.sentMs, takeSlots()], [5, [[1], [1]]]);
+  assert.deepEqual([accepts.thrifty.broadcastMs, takeSlots()], [5, [[1], [1]]]);
 });

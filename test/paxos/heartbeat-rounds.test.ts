@@ -34,7 +34,7 @@ test("votes of all members postpone the next round, from the oldest of them, unl
     const { core, accepts, rounds, answer } = createLeader(members);
     for (const node of following) answer(node, 1);
     if (isDemanded) rounds.start();
-    accepts.sentMs = 30;
+    accepts.thrifty.broadcastMs = 30;
     for (const node of [2, 3]) {
       core.nowMs = node * 10;
       rounds.recordVote(peerOf(core, node), accepts);

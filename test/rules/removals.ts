@@ -12,6 +12,7 @@ import { ROWS } from "./rows.ts";
 import { GROUPED_CALLS } from "./grouped-calls.ts";
 import { SESSIONS } from "./sessions.ts";
 import { STANDBY } from "./standby.ts";
+import { THRIFT } from "./thrift.ts";
 
 /** All removals, sorted by rule. */
 export const REMOVALS: readonly Removal[] = [
@@ -27,5 +28,6 @@ export const REMOVALS: readonly Removal[] = [
   ...REJOIN,
   ...DAMAGE,
   ...BEHIND,
+  ...THRIFT,
   ...GUARANTEES,
 ].sort((one, other) => (one.rule ?? 0) - (other.rule ?? 0));

@@ -121,6 +121,7 @@ export const INVARIANTS = {
   K20: "The node and the leader report a disk that hangs, and only while it hangs. Stalled disks and runners make a node unready.",
   K21: "A runner that stands still is replaced. A node hands over if that recurs, or if it is starved and its peers are not.",
   K22: "A leader hands over only to a node that would lead better, and gets nothing back during its probation.",
+  K23: "A leader sends each member the entries that it has withheld before it sends that member a heartbeat.",
   Q1: "The date of a room never goes back, and follows the clocks of the majority.",
   Q2: "A timer fires once its date has come, and before any later command.",
   Q3: "Each effect is applied once, in the order of its sender, also after a restore, and in cycles above the limits.",

@@ -8,6 +8,8 @@ export const COVERAGE_EVENTS = [
   "promises of two values for one slot",
   "no-op proposed where a minority had voted",
   "ballot rejected",
+  "entry withheld from a member",
+  "leader replaced while it withheld entries",
   "snapshot installed while running",
   "snapshot installed below votes",
   "votes above an installed snapshot reported",

@@ -13,6 +13,7 @@ import { ProposerChecker } from "./proposer.ts";
 import { ReadChecker } from "./read.ts";
 import { SnapshotChecker } from "./snapshot.ts";
 import { StorageChecker } from "./storage.ts";
+import { ThriftChecker } from "./thrift.ts";
 
 /**
  * Returns the checkers of the replicated log, in the order in which they must be called. They work
@@ -28,6 +29,7 @@ export function consensusCheckers(ghost: Ghost, report: Report, coverage: Covera
     new AcceptorChecker(ghost, report, coverage),
     new MembershipChecker(ghost, report, coverage),
     new ProposerChecker(ghost, report, coverage),
+    new ThriftChecker(ghost, report, coverage),
     new AgreementChecker(ghost, report, coverage),
     new OrderChecker(ghost, report, coverage),
     new LogTimeChecker(ghost, report, coverage),

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { Knob, QuorateError } from "@quorate/base";
 import type { Engine, Output } from "@quorate/paxos";
 import { logCorrupt, noLeader } from "../errors.ts";
 import type { Applier } from "./apply/applier.ts";
@@ -21,6 +21,10 @@ import type { Upgrades } from "./apply/upgrades.ts";
  * once, so they share this time in each turn of the host.
  */
 const APPLY_MS_PER_ROUND = 10;
+/** Applying this many commands takes several times as long as a further turn. */
+const LARGE_ENTRY_COMMANDS = new Knob("followers.largeEntryCommands", 96);
+/** A follower applies a longer backlog at once, so that a stream of `accept` messages cannot starve its state. */
+const POSTPONED_ENTRIES_MAX = 2;
 
 /** What `EngineRounds` needs from its replica. */
 export interface RoundParts {
@@ -48,6 +52,8 @@ export interface RoundParts {
 export class EngineRounds {
   /** While this is true, the state may contain a command that will be undone. */
   isApplying: boolean = false;
+  /** Whether the last round has left entries that it could have applied (rule 68). */
+  hasPostponed: boolean = false;
   readonly #parts: RoundParts;
   readonly #propose: Engine["propose"];
   /**
@@ -69,12 +75,17 @@ export class EngineRounds {
     this.#stateDueSlot = -1;
   }
 
-  /** Runs rounds until no work is left, `turnRoundsMax` is reached, or the replay pauses. */
-  run(nowMs: number): void {
+  /**
+   * Runs rounds until no work is left, `turnRoundsMax` is reached, or the replay pauses.
+   *
+   * @param mayPostpone - whether nothing in this turn needs the newest state.
+   */
+  run(nowMs: number, mayPostpone: boolean = false): void {
+    this.hasPostponed = false;
     if (!this.#mustRunAgain && !this.#isDue(nowMs)) return;
     const { context, queue } = this.#parts;
     this.#mustRunAgain = false;
-    for (let round = 1; this.#round(nowMs); round++) {
+    for (let round = 1; this.#round(nowMs, mayPostpone); round++) {
       if (round < context.limits.turnRoundsMax && !queue.isReplayPaused) continue;
       this.#mustRunAgain = true;
       context.wake();
@@ -82,9 +93,10 @@ export class EngineRounds {
     }
   }
 
-  /** When the next round has something to propose, if there is no input before; otherwise Infinity. */
+  /** When the next round has something to do, if there is no input before; otherwise Infinity. */
   dueMs(nowMs: number): number {
-    if (this.#mustRunAgain) return nowMs;
+    // A postponed entry waits for the disk only until the next tick, because the disk may have stalled.
+    if (this.#mustRunAgain || this.hasPostponed) return nowMs;
     const { batcher } = this.#parts;
     if (batcher.openBallot === 0 && batcher.waitingCount === 0) return Infinity;
     return this.#mayPropose ? batcher.nextDueMs(nowMs, this.#clockStepDueMs()) : Infinity;
@@ -128,8 +140,8 @@ export class EngineRounds {
   }
 
   /** Runs one round. Returns whether another round has something to do. */
-  #round(nowMs: number): boolean {
-    const { context, engine, view, batcher, logClock, reads, dispatcher, entrySupplier } = this.#parts;
+  #round(nowMs: number, mayPostpone: boolean): boolean {
+    const { context, engine, view, batcher, logClock, reads, dispatcher, entrySupplier, queue } = this.#parts;
     batcher.entryBytesMax = context.directory.entryBytesLowest;
     batcher.mustWaitForDisk = context.hasWriteBacklog();
     if (this.#mayPropose) batcher.propose(this.#propose, nowMs, this.#clockStepDueMs(), dispatcher.isWriting);
@@ -147,7 +159,9 @@ export class EngineRounds {
       batcher.stopLeading();
       logClock.stopLeading(nowMs);
     }
-    const applied = this.#applyAll(output, nowMs);
+    queue.add(output.chosen);
+    this.hasPostponed = mayPostpone && this.#postpone(output, nowMs);
+    const applied = !this.hasPostponed && this.#applyAll(nowMs);
     for (const supply of output.supply) entrySupplier.supply(supply);
     for (const answer of output.reads) reads.handleReadIndex(answer);
     const becameLeader = this.#followLeadership(output, openBallotBefore, nowMs);
@@ -174,9 +188,23 @@ export class EngineRounds {
     }
   }
 
-  #applyAll({ chosen }: Output, nowMs: number): boolean {
+  /**
+   * A follower learns from an `accept` that the entry before is chosen. If entries are large, it votes first, and then
+   * applies that entry while the leader applies the new one (rule 68). Returns whether the entry waits for a later turn.
+   */
+  #postpone({ sends, leader }: Output, nowMs: number): boolean {
+    const { context, applier, dispatcher, queue } = this.#parts;
+    if (leader === context.node || applier.lastEntryCommands < LARGE_ENTRY_COMMANDS.value) return false;
+    if (queue.waitingCount > POSTPONED_ENTRIES_MAX || !queue.canApply(nowMs)) return false;
+    // The vote leaves at the end of this turn. Or it is being written, and the end of that write wakes the replica.
+    if (sends.some(({ message }) => message.kind === "accepted")) context.wakeForSlot();
+    else if (!dispatcher.isWriting) return false;
+    context.clock.reached?.("apply-postponed");
+    return true;
+  }
+
+  #applyAll(nowMs: number): boolean {
     const { context, engine, applier, batcher, queue, audits } = this.#parts;
-    queue.add(chosen);
     const auditMsBefore = audits.spentMs;
     const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
     const untilMs = (queue.isReplaying ? nowMs : beganMs) + APPLY_MS_PER_ROUND;

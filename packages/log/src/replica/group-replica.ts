@@ -58,9 +58,6 @@ import { AppliedState } from "./applied-state.ts";
 import { Inspector } from "./inspector.ts";
 import { findUpkeepMs } from "./next-turn.ts";
 
-/** Applying this many commands costs several times as much as a heartbeat to one member and its answer. */
-const LARGE_ENTRY_COMMANDS_PER_MEMBER = 32;
-
 const NO_ACTIVATIONS: readonly Activation[] = [];
 
 /** Implements {@link Replica}, and adds the methods that the host calls. */
@@ -480,7 +477,7 @@ export class GroupReplica implements Replica {
   turn(nowMs: number, isForSlot: boolean = false): void {
     if (this.#failure !== null) return;
     if (!isForSlot) this.#engineDueMs = this.#upkeepDueMs = -Infinity;
-    const { view, inbox, batcher, dispatcher, rounds, audits, nodeReports, applier, queue } = this.#parts;
+    const { view, inbox, batcher, dispatcher, rounds, audits, nodeReports, applier, queue, reads } = this.#parts;
     const { chosenTo } = view;
     const { appliedTo } = applier;
     const { openBallot } = batcher;
@@ -495,8 +492,7 @@ export class GroupReplica implements Replica {
       this.#engine.allowVoteRecovery?.();
     inbox.deliver(this.#engine);
     if (areTimersDue || nowMs >= this.#upkeepDueMs) this.#followResources(nowMs);
-    else if (applier.lastEntryCommands >= LARGE_ENTRY_COMMANDS_PER_MEMBER) this.#followDemand();
-    rounds.run(nowMs);
+    rounds.run(nowMs, isForSlot && reads.count === 0 && !this.#isAwaited);
     const isSameLeadership = view.leader === this.#lastLeader && batcher.openBallot === openBallot;
     const hasAdvanced = view.chosenTo !== chosenTo || applier.appliedTo !== appliedTo;
     if (!queue.isReplayPaused && (nowMs >= this.#upkeepDueMs || hasAdvanced || !isSameLeadership)) {
@@ -512,26 +508,21 @@ export class GroupReplica implements Replica {
     fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
     memoryPause.turn(nowMs);
     admission.followSpace(requests);
-    this.#followDemand();
+    this.#engine.followEagerly?.(this.#isAwaited);
     rounds.forgetStateDue();
   }
 
-  /**
-   * A follower asks to hear of each chosen entry at once if callers wait for it, or if entries are large. It then applies
-   * a large one while the leader replies. If it learned that from the next `accept`, applying would delay its next vote.
-   */
-  #followDemand(): void {
-    const { watches, reads, applier, view } = this.#parts;
-    const isAwaited = watches.isAwaited || reads.awaitsRevision || this.applied.hasListeners;
-    const { voters, nonVoters } = view.membership.members;
-    const isLarge = applier.lastEntryCommands >= LARGE_ENTRY_COMMANDS_PER_MEMBER * (voters.length + nonVoters.length);
-    this.#engine.followEagerly?.(isAwaited || isLarge);
+  /** Whether callers wait for the next entries. A follower then asks to hear of each chosen one at once (rule 21). */
+  get #isAwaited(): boolean {
+    const { watches, reads } = this.#parts;
+    return watches.isAwaited || reads.awaitsRevision || this.applied.hasListeners;
   }
 
   /** Whether a turn would have something to do. This asks the parts, instead of trusting what they have said before. */
   hasWork(nowMs: number): boolean {
     if (this.#failure !== null) return false;
-    const { inbox, dispatcher } = this.#parts;
+    const { inbox, dispatcher, rounds } = this.#parts;
+    if (rounds.hasPostponed) return true;
     if (!inbox.isEmpty || dispatcher.hasPersisted || this.#engine.hasOutput || this.#engine.dueMs <= nowMs) return true;
     // The eviction of rows lowers the cost of a checkpoint, which may then wait for the next entry.
     return this.store.rows === null && findUpkeepMs(this.#parts, this.#context, nowMs) <= nowMs;

@@ -5,6 +5,7 @@ import { must } from "../invariants.ts";
 import type { Accept } from "../message.ts";
 import type { Peer } from "../peers.ts";
 import type { Quorum } from "../quorum/quorum.ts";
+import { ThriftyAccepts } from "./thrifty-accepts.ts";
 
 /**
  * Phase 2 of one ballot. It tracks which slots are proposed but not chosen yet, and which entries
@@ -12,17 +13,16 @@ import type { Quorum } from "../quorum/quorum.ts";
  * report as chosen.
  *
  * Source: L. Lamport, *Paxos Made Simple*, section 2.2, phase 2, and section 3; rules 4, 8, 10, 15,
- * 16.
+ * 16, 67.
  */
 export class AcceptPhase {
   readonly ballot: Ballot;
   /** First slot proposed in this ballot. It never changes (rule 6). */
   readonly startSlot: number;
   nextSlot: number;
-  /** The entries of this slot and all lower ones have been sent to the followers. */
+  /** The entries of this slot and all lower ones have been sent to the followers, except those that `thrifty` spares. */
   sentTo: number;
-  /** When the last new entry was sent to all members. */
-  sentMs: number = -Infinity;
+  readonly thrifty: ThriftyAccepts;
   /**
    * The leader opens, that is, accepts new requests, once this ballot has chosen this slot and this
    * node has applied it (rule 8). 0 means that the slot is not known yet.
@@ -51,6 +51,7 @@ export class AcceptPhase {
     this.nextSlot = startSlot;
     this.sentTo = startSlot - 1;
     this.ackFrom = startSlot;
+    this.thrifty = new ThriftyAccepts(core);
   }
 
   /**
@@ -74,10 +75,12 @@ export class AcceptPhase {
     if (entry.kind === "members") this.changeSlot = entry.slot;
   }
 
-  recordChosen(entry: Entry): void {
+  /** @param votedBy - the voters whose votes have chosen `entry`, as a bit set. */
+  recordChosen(entry: Entry, votedBy: number): void {
     this.bytesInFlight -= entry.bytes.length;
     must(this.bytesInFlight >= 0, "only proposed slots become chosen");
     if (entry.slot === this.changeSlot) this.changeSlot = 0;
+    this.thrifty.recordChosen(entry, votedBy);
   }
 
   /**
@@ -88,6 +91,7 @@ export class AcceptPhase {
   skipLearnedSlots(): void {
     const { votes, learner } = this.core;
     const { chosenTo } = learner;
+    this.thrifty.endSparing();
     this.ackFrom = chosenTo + 1;
     if (this.openSlot <= chosenTo) this.openSlot = 0;
     if (this.changeSlot <= chosenTo) this.changeSlot = 0;
@@ -121,6 +125,7 @@ export class AcceptPhase {
 
   awaitChoice(slot: number): void {
     this.awaitedTo = Math.max(this.awaitedTo, slot);
+    this.thrifty.noteDemand();
   }
 
   /** Whether a follower waits to hear of a slot that is chosen. */
@@ -128,17 +133,39 @@ export class AcceptPhase {
     return this.announcedTo < this.awaitedTo && this.announcedTo < this.core.learner.chosenTo;
   }
 
-  /** Sends all proposed entries that were not sent yet to the other members. */
-  sendNew(): void {
+  /** Sends the proposed entries that were not sent yet, if possible only to the quickest quorum (rule 67). */
+  sendThriftily(): void {
+    const { core, thrifty } = this;
+    if (this.sentTo === this.nextSlot - 2 && thrifty.withhold(core.votes.get(this.sentTo + 1)!)) {
+      this.sendAbove(this.sentTo, thrifty.quick);
+      this.sentTo += 1;
+    } else if (this.hasUnsentEntries || core.nowMs >= thrifty.dueMs) this.sendToAll();
+  }
+
+  /** Sends each other member the proposed entries that it was not sent yet. */
+  sendToAll(): void {
+    const { core, thrifty } = this;
+    const { quick, withheldCount } = thrifty;
+    const others = core.otherMembers();
+    if (withheldCount === 0) this.sendAbove(this.sentTo, others);
+    else {
+      const spared = others.filter((node) => !quick.includes(node));
+      this.sendAbove(this.sentTo, quick);
+      this.sendAbove(this.sentTo - withheldCount, spared);
+    }
+    thrifty.endSparing();
     if (!this.hasUnsentEntries) return;
-    const others = this.core.otherMembers();
-    this.sentMs = this.core.nowMs;
-    this.announcedTo = this.core.learner.chosenTo;
-    while (this.hasUnsentEntries) {
-      const accept = this.createAcceptMessage(this.sentTo + 1, this.nextSlot - 1);
-      must(accept !== null, "a leader still has every proposed entry that it has not sent");
-      this.core.send(others, accept);
-      this.sentTo = accept.entries[accept.entries.length - 1]!.slot;
+    this.sentTo = this.nextSlot - 1;
+    this.announcedTo = core.learner.chosenTo;
+    thrifty.recordBroadcast(this.sentTo);
+  }
+
+  private sendAbove(slot: number, to: readonly number[]): void {
+    for (let lastSent = slot; lastSent < this.nextSlot - 1;) {
+      const accept = this.createAcceptMessage(lastSent + 1, this.nextSlot - 1);
+      must(accept !== null, "a leader still has every proposed entry that it has not sent to all members");
+      this.core.send(to, accept);
+      lastSent += accept.entries.length;
     }
   }
 
@@ -157,12 +184,17 @@ export class AcceptPhase {
     if (repeatedMessage !== null) this.core.send([peer.node], repeatedMessage);
   }
 
-  /**
-   * Returns the lowest slot whose entry must stay in memory. A follower that still responds may
-   * have missed this entry, and the leader must then send it again. A follower that lacks more
-   * chosen entries than one message holds fetches them from the log (rule 63).
-   */
+  /** Returns the lowest slot whose entry must stay in memory, because some member may still have to be sent it. */
   lowestSlotToKeep(): number {
+    const { withheldCount } = this.thrifty;
+    return Math.min(withheldCount === 0 ? Infinity : this.sentTo - withheldCount + 1, this.lowestSlotToResend());
+  }
+
+  /**
+   * A follower that still responds may have missed an entry, and the leader must then send it again. A follower that
+   * lacks more chosen entries than one message holds fetches them from the log (rule 63).
+   */
+  private lowestSlotToResend(): number {
     const { core } = this;
     let lowestSlotNeeded = this.nextSlot;
     for (const { node, incarnation } of core.learner.quorum.voters) {

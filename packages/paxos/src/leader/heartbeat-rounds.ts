@@ -55,12 +55,12 @@ export class HeartbeatRounds {
    * has no replica does not vote, and gets the heartbeats that repair this. Votes confirm no reads and
    * grant no leases.
    */
-  recordVote(peer: Peer, { sentMs }: AcceptPhase): void {
+  recordVote(peer: Peer, { thrifty }: AcceptPhase): void {
     const { core } = this;
     peer.votedMs = peer.answeredMs = core.nowMs;
     peer.isAnswerPresumed = false;
     if (this.dueMs === -Infinity || core.usesLeases) return;
-    let heardMs = sentMs;
+    let heardMs = thrifty.broadcastMs;
     for (const { node, incarnation } of core.otherDisks()) {
       const { isFollowing, votedMs } = core.peers.findOrCreate(node, incarnation);
       if (!isFollowing) return;
@@ -81,6 +81,8 @@ export class HeartbeatRounds {
   sendRoundIfDue(accepts: AcceptPhase): void {
     const { core } = this;
     if (!this.isDue && !accepts.owesAnnouncement) return;
+    // A member would fetch the chosen entries that were withheld from it (rule 67).
+    accepts.sendToAll();
     accepts.announcedTo = core.learner.chosenTo;
     this.round++;
     if (core.nowMs >= this.dueMs) {

@@ -299,16 +299,13 @@ export class Leadership {
     const chosenToBefore = core.learner.chosenTo;
     while (core.learner.chosenTo < accepts.nextSlot - 1) {
       const slot = core.learner.chosenTo + 1;
-      if (
-        !core.learner.quorum.isAcceptQuorum(
-          votersWithVote(slot, core.learner.quorum, (node, incarnation) => accepts.watermarkOf(node, incarnation)),
-        )
-      )
-        break;
+      const { quorum } = core.learner;
+      const votedBy = votersWithVote(slot, quorum, (node, incarnation) => accepts.watermarkOf(node, incarnation));
+      if (!quorum.isAcceptQuorum(votedBy)) break;
       if (this.standby.isRequired && this.standby.acceptedTo(accepts) < slot) break;
       const entry = core.votes.get(slot);
       must(entry !== null && entry.ballot === ballot, "a leader counts votes only for its own entries");
-      accepts.recordChosen(entry);
+      accepts.recordChosen(entry, votedBy);
       core.learner.markNextChosen(ballot, () => this.actions.onMembershipChange(true));
       if (this.actions.leadership !== this) return;
     }
@@ -372,6 +369,7 @@ export class Leadership {
     const { accepts, core } = this;
     if (accepts === null || core.acceptor.promised !== this.ballot) return;
     accepts.awaitChoice(core.learner.chosenTo);
+    accepts.sendToAll();
     if (accepts.owesAnnouncement) this.heartbeatRounds.sendRoundIfDue(accepts);
   }
 
@@ -404,7 +402,7 @@ export class Leadership {
 
   /** When this node next needs a call of `tick`; Infinity while the group is idle (rule 27). */
   get dueMs(): number {
-    return this.idle.dueMs(this.readyAccepts);
+    return Math.min(this.idle.dueMs(this.readyAccepts), this.accepts?.thrifty.dueMs ?? Infinity);
   }
 
   /** The accept phase, if this leader may propose batches. */
@@ -425,6 +423,7 @@ export class Leadership {
   /** Answers a read, now or after a round of heartbeats. `node` forwarded it; 0 if no node did. */
   read(token: number, node: number, life: number, mayUseLease: boolean): void {
     const { reads, learner, nowMs } = this.core;
+    if (node !== 0) this.accepts!.thrifty.noteDemand();
     const untilMs = mayUseLease && node === 0 ? this.leaseUntilMs() : -Infinity;
     if (untilMs > nowMs) reads.queueAnswer(token, learner.chosenTo, untilMs);
     else reads.addRead(token, node, life, learner.chosenTo);
@@ -459,16 +458,23 @@ export class Leadership {
   queueMessages(): void {
     const { accepts } = this;
     if (accepts === null) return;
-    accepts.sendNew();
+    if (this.maySpareMembers) accepts.sendThriftily();
+    else accepts.sendToAll();
     this.heartbeatRounds.sendRoundIfDue(accepts);
+  }
+
+  /** A change of members, a hand-over and a standby all wait for more than the quickest quorum (rule 67). */
+  private get maySpareMembers(): boolean {
+    const isSteady = this.isOpen && this.memberChange.target === null && this.handover.successor === 0;
+    return isSteady && !this.standby.hasReplicas;
   }
 
   /** Whether `queueMessages` has something to send. */
   get hasOutput(): boolean {
-    return (
-      this.accepts !== null &&
-      (this.accepts.hasUnsentEntries || this.accepts.owesAnnouncement || this.heartbeatRounds.isDue)
-    );
+    const { accepts } = this;
+    if (accepts === null) return false;
+    if (accepts.hasUnsentEntries || accepts.owesAnnouncement || this.heartbeatRounds.isDue) return true;
+    return accepts.thrifty.withheldCount > 0 && (this.core.nowMs >= accepts.thrifty.dueMs || !this.maySpareMembers);
   }
 
   lowestSlotToKeep(): number {

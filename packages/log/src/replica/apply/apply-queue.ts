@@ -86,6 +86,10 @@ export class ApplyQueue {
     return this.#entries[this.#firstIndex];
   }
 
+  get waitingCount(): number {
+    return this.#entries.length - this.#firstIndex;
+  }
+
   /** Whether the disk knew the next entry when this replica started. */
   get isReplaying(): boolean {
     const { next } = this;

@@ -1,0 +1,34 @@
+import type { Removal } from "./removal.ts";
+import { removal } from "./rows.ts";
+
+const THRIFTY = "test/paxos/thrifty-accepts.test.ts";
+const LARGE = "test/log/replica/large-batches.test.ts";
+
+/** Removals of the rules that save work for followers, and of their limits. */
+export const THRIFT: readonly Removal[] = [
+  removal(67, "withheld entries wait for the next heartbeat", THRIFTY, [
+    "paxos/src/leader/thrifty-accepts.ts",
+    "this.withheldCount === 0 ? Infinity : this.endMs",
+    "Infinity",
+  ]),
+  removal(67, "a leader forgets the entries that it has withheld", THRIFTY, [
+    "paxos/src/leader/accept-phase.ts",
+    "withheldCount === 0 ? Infinity :",
+    "withheldCount >= 0 ? Infinity :",
+  ]),
+  removal(67, "a follower on which callers wait is spared", THRIFTY, [
+    "paxos/src/leader/thrifty-accepts.ts",
+    "const DEMAND_MS = 1_000;",
+    "const DEMAND_MS = 0;",
+  ]),
+  removal(68, "a follower applies a large batch before it votes", LARGE, [
+    "log/src/replica/engine-rounds.ts",
+    "const POSTPONED_ENTRIES_MAX = 2;",
+    "const POSTPONED_ENTRIES_MAX = 0;",
+  ]),
+  removal(68, "a postponed entry waits for a stalled disk", LARGE, [
+    "log/src/replica/engine-rounds.ts",
+    "this.#mustRunAgain || this.hasPostponed",
+    "this.#mustRunAgain",
+  ]),
+];
