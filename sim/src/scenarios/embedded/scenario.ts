@@ -89,6 +89,9 @@ async function changeUnderFaults(fleet: Fleet, change: Change, random: Random): 
   const readmissions: Promise<void>[] = [];
   for (const node of fleet.nodes) node.supervisor.onRejoined = () => readmissions.push(readmit(cluster, node));
   const faults = run.disturb({ ms: ROUND_FAULTS_MS, clusters: [cluster] });
+  // A node that starts with `join` does not report that its disk was wiped. A hand-over to it waits for its readmission.
+  const readmitAll = (): void => void readmissions.push(...fleet.nodes.map((node) => readmit(cluster, node)));
+  const healed = change.method === "handOver" ? faults.then(readmitAll) : faults;
   await run.world.sleep(random.below(CHANGE_DELAY_MS));
   await completeChange(fleet, change, random);
   if (change.method === "remove") {
@@ -98,9 +101,8 @@ async function changeUnderFaults(fleet: Fleet, change: Change, random: Random): 
     change.node.kill();
     await tryUnconfirmedRemoval(fleet, random);
   }
-  await faults;
-  // A node that starts with `join` does not report that its disk was wiped.
-  readmissions.push(...fleet.nodes.map((node) => readmit(cluster, node)));
+  await healed;
+  readmitAll();
   await awaitRecovery(cluster);
   await Promise.all(readmissions);
 }
