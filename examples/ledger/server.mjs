@@ -1,8 +1,7 @@
 // One instance of the service: node examples/ledger/server.mjs --id 1 [--join]
-import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { buffer } from "node:stream/consumers";
+import { json } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { createNode, QuorateError } from "quorate";
 import { ledger } from "./ledger.mjs";
@@ -10,7 +9,6 @@ import { ledger } from "./ledger.mjs";
 const BODY_BYTES_MAX = 256 * 1024;
 const PAGE_ACCOUNTS = 1_000;
 const SHUTDOWN_MS = 15_000;
-const STATUS_OF_OUTCOME = { done: 200, "insufficient funds": 409, "id in use": 422 };
 
 const { values: flags } = parseArgs({
   options: {
@@ -43,15 +41,12 @@ const client = node.machine(ledger);
 async function transfer(transferId, request) {
   if (!(Number(request.headers["content-length"]) <= BODY_BYTES_MAX))
     return [413, { error: `send a Content-Length of at most ${BODY_BYTES_MAX}` }];
-  const body = await buffer(request);
-  const hash = createHash("sha256").update(body).digest("base64url");
-  const outcome = await client.call({ id: transferId, hash, moves: JSON.parse(body) });
-  return [STATUS_OF_OUTCOME[outcome], { outcome }];
+  return [200, { outcome: await client.transfer(await json(request), { idempotencyKey: transferId }) }];
 }
 
 async function readAccounts(name, query) {
   if (!query.has("stale")) await local.barrier();
-  const { balances } = local.state;
+  const balances = local.state;
   if (name !== "") return [200, { cents: balances.get(name) ?? 0 }];
   const page = [];
   for (const entry of balances.entries({ after: query.get("after") ?? "" })) {
@@ -72,7 +67,10 @@ async function route(request) {
 }
 
 function describeError(error) {
-  if (error instanceof SyntaxError || error.code === "BAD_COMMAND") return [400, { error: error.message }];
+  if (error instanceof SyntaxError || ["BAD_COMMAND", "BAD_OPTION"].includes(error.code))
+    return [400, { error: error.message }];
+  if (error.refused !== undefined) return [409, error.refused];
+  if (error.reason === "key-reused") return [422, { error: error.message }];
   // The transfer may have been applied. The caller finds out by sending it again, with the same id.
   if (error instanceof QuorateError) return [503, { error: error.message }];
   console.error(error);

@@ -6,12 +6,13 @@ import { startTestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 const [bank, client] = examplesOf("guide/large-states.md");
+const [wallet] = examplesOf("reference/named-commands.md");
 const [visits] = examplesOf("reference/persistent-map.md");
 const [stock] = examplesOf("reference/hand-written-machines.md");
 
 function folderWithMachines() {
   const folder = exampleFolder();
-  for (const [name, code] of Object.entries({ bank, visits, stock }))
+  for (const [name, code] of Object.entries({ bank, visits, stock, wallet }))
     writeFileSync(join(folder.path, `${name}.ts`), code!);
   return folder;
 }
@@ -25,19 +26,21 @@ test("the bank on the page on large states applies a repeated request once", asy
   assert.equal(stdout, "500\n".repeat(4));
 });
 
-test("the manual's machines with maps pass their suites, also across the move to a map", async () => {
+test("the manual's machines pass their suites, also across the move to a map", async () => {
   await using folder = folderWithMachines();
   const program = `
     import { fromReducer } from "quorate";
     import { machineSuite } from "quorate/machine/suite";
     import { bank } from "./bank.ts";
     import { stock } from "./stock.ts";
+    import { wallet } from "./wallet.ts";
     import { visits } from "./visits.ts";
 
     const word = (random) => "abcdef"[Math.floor(random() * 6)];
     const previous = fromReducer({ name: "visits", version: 1, initial: {}, apply: visits.reducer.apply });
     const checks = [
-      machineSuite(bank, { runs: 2, query: word, command: (random) => ({ id: word(random), account: word(random), cents: 5 }) }),
+      machineSuite(bank, { runs: 2, query: (random) => ["balance", word(random)], command: (random) => ["deposit", { account: word(random), cents: 5 }] }),
+      machineSuite(wallet, { runs: 2, query: () => ["balance"], command: (random) => ["pay", 1 + Math.floor(random() * 99)] }),
       machineSuite(visits, { runs: 2, previous, command: word }),
       machineSuite(stock, { runs: 2, query: word, command: (random) => [word(random), Math.floor(random() * 9) - 4] }),
     ];

@@ -6,7 +6,7 @@ import { startTestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the machine on the page on your own state machine runs on all nodes, and its client prints what it says", async () => {
-  const [machine, program, ...others] = examplesOf("guide/your-own-machine.md");
+  const [machine, program, unitTest, ...others] = examplesOf("guide/your-own-machine.md");
   assert.equal(others.length, 0);
   await using folder = exampleFolder();
   const file = join(folder.path, "seats.ts");
@@ -15,5 +15,7 @@ test("the machine on the page on your own state machine runs on all nodes, and i
   const here = program!.replace(/connect\(\[[^\]]*\]\)/u, "connect(endpoints)");
   const { code, stdout, stderr } = await runExample(folder.path, here, cluster.endpoints);
   assert.equal(code, 0, stderr);
-  assert.equal(stdout, "booked\ntaken by Ann\nPersistentMap(1) { 'A1' => 'Ann' }\nfree: [ 'A2' ]\n");
+  assert.equal(stdout, "booked\n{ code: 'TAKEN', data: { by: 'Ann' } }\nAnn\n{ seat: 'A1', name: 'Ann' }\n");
+  const tested = await runExample(folder.path, unitTest!, []);
+  assert.equal(tested.code, 0, tested.stdout + tested.stderr);
 });

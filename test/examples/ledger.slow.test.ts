@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { IS_ABRIDGED } from "../abridged.ts";
 import { limitMs } from "../real-time.ts";
 import { type Instance, startInstances } from "./ledger-instances.ts";
@@ -103,6 +105,12 @@ async function checkBalances(instance: Instance, expected: ReadonlyMap<string, n
   } while (page.length > 0);
   assert.equal(count, ACCOUNTS + 1);
 }
+
+test("the ledger's own unit test passes", () => {
+  const file = fileURLToPath(new URL("../../examples/ledger/ledger.test.mjs", import.meta.url));
+  const options = { encoding: "utf8", env: {} } as const;
+  assert.match(execFileSync(process.execPath, ["--test-reporter=tap", file], options), /^# pass 2$/mu);
+});
 
 const LIMIT = { timeout: limitMs(300_000) };
 
