@@ -80,6 +80,17 @@ const tangled = fc.tuple(
   fc.record({ ...waiting, timeoutMs: fc.constantFrom(0, 0, 0, 30), abortsAt: fc.constant(undefined) }),
   fc.oneof(fc.constant({ shared: true }), fc.constant({ shared: true }), mode),
 );
+/** Holds are so short that a reply can report the grant. Only a claim with a second to wait is patient. */
+const passing = fc
+  .tuple(
+    fc.record({
+      holdMs: fc.constantFrom(0, 0, 2, 30),
+      timeoutMs: fc.constantFrom(0, 0, 2_000, 900),
+      abortsAt: fc.constantFrom(...Array<undefined>(6), "grant", 1, 3),
+    }),
+    fc.constantFrom({}, {}, {}, { shared: true }, { permits: { take: 2, of: 3 } }),
+  )
+  .map(([one, other]) => ({ ...one, ...other }));
 /** Answers are slow for this long, which is enough for two confirmations. */
 const SLOW_MS = 1_400;
 /** How a holder loses touch: which messages get lost, how slow its answers were before, and for how long. */
@@ -102,6 +113,7 @@ const COMMANDS = {
   holdSeveral: [1, fc.array(fc.record(waiting), { minLength: 2, maxLength: 3 }), fc.constantFrom(0, 1_300)],
   runSeveral: [2, fc.array(fc.record(waiting), { minLength: 2, maxLength: 3 }), fc.constantFrom(10, 10, 400), flag],
   compete: [3, name, fc.constantFrom(1, 3)],
+  passOn: [3, fc.array(passing, { minLength: 3, maxLength: 6 }), fc.constantFrom(1, 2, 3)],
   waitAfterStall: [1, name, flag],
   judgeLeases: [2],
   giveUp: [6, recent],
@@ -331,6 +343,7 @@ class LocksModel {
   campaign = (caller, ...rest) => this.#start(caller, "campaign", ...rest, true);
   pause = (caller: Caller, ms: number) => caller.sleep(ms);
   compete = (caller: Caller, name: string, rivals: number) => caller.shield(() => this.#waiting.compete(name, rivals));
+  passOn = (caller: Caller, wishes, clients: number) => caller.shield(() => this.#waiting.passOn(wishes, clients));
   waitAfterStall = (caller: Caller, name: string, isFirstCommand: boolean) =>
     caller.shield(() => this.#waiting.waitAfterStall(name, isFirstCommand));
 
@@ -752,9 +765,14 @@ testModel("locks and elections agree with a list of claims", {
     "a client closes while several functions run",
     "a waiter leaves its queue before its deadline",
     "clients compete for a lock that cannot serve them all",
+    "a claim is deferred",
+    "a reply reports a later grant",
   ],
   examples: {
     "clients compete for a hot lock": { commands: [["compete", "l/a", 3]] },
+    "a lock passes on quickly, also to claims that are not patient": {
+      commands: [["passOn", [0, 0, 900, 0, 0].map((timeoutMs) => ({ timeoutMs, holdMs: 2 })), 1]],
+    },
     "a waiter's first reply is slow": { commands: [["waitAfterStall", "l/a", true]] },
     "a grant is forced before its caller has seen it": { commands: [["forceUnseenGrant"]] },
     "a caller finds its own lock busy in its next session": { commands: [["blameNextSession"]] },

@@ -90,7 +90,9 @@ export type { KeyMemory } from "./contract/key-memory.ts";
 export {
   CALL_OPTIONS,
   callOptionsOf,
+  IS_PATIENT,
   NEEDED_REVISION,
+  type PatientCallOptions,
   READ_OPTIONS,
   readOptionsOf,
   type RevisionReadOptions,

@@ -4,6 +4,7 @@ import type { LockOperation } from "../facts/operations.ts";
 import { compare, KvError, kv, operation } from "@quorate/kv";
 import { type AcquireOptions, election, type HeldLock, lock as lockClientOf, type Want } from "@quorate/lock";
 import type { ReadLevel, ReadOptions } from "@quorate/machine";
+import { passOn } from "./pass-on.ts";
 import { workUnderLock } from "./work-under-lock.ts";
 
 const LOCK_COUNT = 2;
@@ -250,4 +251,5 @@ export const LOCK_IMPLEMENTATIONS: Readonly<Record<LockOperation, (turn: LockTur
   observe,
   look: queryLocks,
   abandon,
+  "pass-on": passOn,
 };

@@ -17,13 +17,14 @@ export async function workUnderLock(
   wants: readonly Want[],
   held: HeldLock,
   act: (held: HeldLock) => Promise<void>,
+  holdMsMax: number = HOLD_MS_MAX,
 ): Promise<void> {
   const name = wants.map(({ lock }) => lock).join(" and ");
   world.lockClaims.granted(wants, client, held);
   const checker = new HeldLockChecker((id, witness) => world.report(id, witness), held, `client ${client.id}`);
   const steps = 1 + (randomBits(13) % STEPS_MAX);
   for (let step = 0; step < steps && world.isLoaded; step++) {
-    await client.sleep(((HOLD_MS_MAX / steps) * (1 + (randomBits(30 + step) % 1000))) / 1000);
+    await client.sleep(((holdMsMax / steps) * (1 + (randomBits(30 + step) % 1000))) / 1000);
     try {
       checker.checkConsistency();
       held.assertHeld();

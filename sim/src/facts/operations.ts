@@ -16,6 +16,7 @@ export const LOCK_OPERATIONS = [
   "observe",
   "look",
   "abandon",
+  "pass-on",
 ] as const;
 
 /** One of the {@link LOCK_OPERATIONS}. */

@@ -88,6 +88,7 @@ export class Checks {
 
   /** Called when a client received the reply to a command. */
   replied(who: string, machine: string, reply: Reply): void {
+    if (this.#hasLocks && machine === LOCK_MACHINE && this.locks.isLaterGrant(reply)) return;
     this.sessions.checkReply(reply, `a call of ${machine} by ${who}`);
   }
 

@@ -8,7 +8,7 @@ import type { SettledRequest } from "../ghost/step-outcomes.ts";
 import { Checker } from "./checker.ts";
 import { ElectionChecker } from "./election.ts";
 
-const { command: commandCodec, query: queryCodec, answer: answerCodec } = lockMachine.codecs;
+const { command: commandCodec, query: queryCodec, answer: answerCodec, result: resultCodec } = lockMachine.codecs;
 const LOCKS_MAX = 100;
 const LIST_QUERY = queryCodec.encode({ kind: "list", prefix: "", after: "", limit: LOCKS_MAX });
 
@@ -40,6 +40,8 @@ export class LockChecker extends Checker {
   readonly #answeredAtMs = new Map<number, number>();
   /** The highest tokens so far of each lock: in any mode, and in exclusive mode. */
   readonly #highestTokens = new Map<string, { any: number; exclusive: number }>();
+  /** By claim, for those that the log has queued: the fencing token, or 0 before the grant. */
+  readonly #laterGrants = new Map<string, number>();
   /** Called with each grant that the log has ended. */
   onGrantEnded: (lock: string, token: number) => void = () => undefined;
 
@@ -69,6 +71,7 @@ export class LockChecker extends Checker {
         grants.set(grantKey, { lock: lock.name, token: holder.token, session: holder.session });
         if (this.#grants.has(grantKey)) continue;
         this.#checkGrant(where, lock, holder);
+        if (this.#laterGrants.has(nameOf(holder))) this.#laterGrants.set(nameOf(holder), holder.token);
         this.#answeredAtMs.set(holder.session, this.ghost.trueMs);
       }
       this.#checkWaitersLive(where, lock);
@@ -86,7 +89,19 @@ export class LockChecker extends Checker {
       const { bytes, revision } = settlement;
       this.#answeredAtMs.set(request.session, this.ghost.trueMs);
       this.#history.addCommand(commandCodec.decode(command), request.session, bytes, revision, logTimeMs);
+      const result = resultCodec.decode(bytes);
+      if (result.kind === "claim" && result.status.state === "queued")
+        this.#laterGrants.set(nameOf({ session: result.session, claim: result.status.claim }), 0);
     }
+  }
+
+  /** Whether a reply truly reports the grant of a queued claim, at its revision. Only such a reply may differ from the log's result (lock rule 6). */
+  isLaterGrant({ revision, bytes }: Reply): boolean {
+    const result = resultCodec.decode(bytes);
+    if (result.kind !== "claim") return false;
+    const { claim, state, token } = result.status;
+    const grantedToken = this.#laterGrants.get(nameOf({ session: result.session, claim }));
+    return state === "held" && token === grantedToken && token === revision;
   }
 
   /**

@@ -13,3 +13,13 @@ for (const { what, sentMs, repliedMs, estimateMs } of [
     for (const [index, ms] of sentMs.entries()) trips.add(ms, repliedMs[index]!);
     assert.equal(trips.isReliable ? trips.estimateMs : undefined, estimateMs);
   });
+
+test("replies that the leader may have held back neither raise the estimate nor make it reliable", () => {
+  const trips = new RoundTrips();
+  trips.addUpperBound(0, 30);
+  trips.addUpperBound(100, 130);
+  assert.equal(trips.isReliable, false);
+  trips.add(200, 202);
+  for (const sentMs of [3_000, 6_000, 9_000]) trips.addUpperBound(sentMs, sentMs + 30);
+  assert.deepEqual([trips.isReliable, trips.estimateMs], [true, 2]);
+});

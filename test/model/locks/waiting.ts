@@ -7,6 +7,7 @@ import type { Acquisition, Context } from "./acquisition.ts";
 const MARGIN_MS = 60;
 /** A lock is asked for twice as often as it can pass on. */
 const CONTEST = { count: 30, gapMs: 25, holdMs: 50, timeoutMs: 200 };
+const PASS_ON = { name: "l/passed", rounds: 3, gapMs: 6 };
 
 type Acquire = (caller: Caller, name: string, options: { holdMs: number; timeoutMs: number }) => Acquisition;
 
@@ -40,6 +41,33 @@ export class Waiting {
       const overtakes = (other: Acquisition): boolean =>
         other.beganMs > loser.beganMs + MARGIN_MS && other.grantedAtMs < loser.deadlineMs - MARGIN_MS;
       assert.equal(waiters.find(overtakes)?.what, undefined, `${loser.what} is overtaken`);
+    }
+  }
+
+  /** Each wish is made again and again (lock rules 5 and 6). The claims of a client must be queued in the order of its calls. */
+  async passOn(wishes: readonly Parameters<Acquire>[2][], clientCount: number): Promise<void> {
+    const { run, patience, states } = this.#context;
+    const [beganMs, firstState] = [run.world.nowMs, states.length];
+    const callers = await this.#connect(clientCount);
+    const stops = [
+      run.cluster.whenReached("claim-deferred", () => run.hit("a claim is deferred")),
+      run.cluster.whenReached("grant-in-reply", () => run.hit("a reply reports a later grant")),
+    ];
+    const all: Acquisition[] = [];
+    for (let round = 0; round < PASS_ON.rounds; round++) {
+      wishes.forEach((wish, index) => all.push(this.#acquire(callers[index % clientCount]!, PASS_ON.name, wish)));
+      await run.world.sleep(PASS_ON.gapMs);
+    }
+    await this.#end(all);
+    for (const stop of stops) stop();
+    if (patience.wasTroubled(null, beganMs)) return;
+    const sessions = new Set(all.map(({ session }) => session));
+    for (const { claims } of states.slice(firstState)) {
+      for (const session of sessions) {
+        const numbers = claims.filter((each) => each.session === session).map(({ claim }) => claim);
+        const isInOrder = numbers.every((number, index) => index === 0 || numbers[index - 1]! < number);
+        assert.ok(isInOrder, `session ${session} has queued its claims as ${numbers.join()}`);
+      }
     }
   }
 

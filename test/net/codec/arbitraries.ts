@@ -229,19 +229,23 @@ export const senders: fc.Arbitrary<Sender> = record({
 
 const group = fc.integer({ min: 1, max: 2 ** 32 - 1 });
 const route = { group, passOn: fc.boolean() };
+const call = record({
+  kind: fc.constant("call"),
+  id,
+  ...route,
+  session: natural,
+  number: id,
+  releasedTo: natural,
+  machine: name,
+  command: content,
+});
 
 /** One arbitrary for every kind of frame from a client. */
 export const clientFrames: Readonly<Record<ClientFrame["kind"], fc.Arbitrary<ClientFrame>>> = {
-  call: record({
-    kind: fc.constant("call"),
-    id,
-    ...route,
-    session: natural,
-    number: id,
-    releasedTo: natural,
-    machine: name,
-    command: content,
-  }),
+  call: fc.oneof(
+    call,
+    call.map((frame) => ({ ...frame, isPatient: true })),
+  ),
   read: record({
     kind: fc.constant("read"),
     id,

@@ -31,6 +31,7 @@ const DIFFERENCES = [
   { machine: "lock" },
   { group: 2 },
   { passOn: true },
+  { isPatient: true },
 ];
 
 test("consecutive calls travel as one item, and a lone call as before", () => {

@@ -90,7 +90,11 @@ export interface CallFrame extends Route {
   readonly releasedTo: number;
   readonly machine: string;
   readonly command: Uint8Array;
+  /** Lets the leader hold the `acquire` of a lock, and its reply, back for a moment. Only for nodes with the feature `patient-calls`. */
+  readonly isPatient?: boolean;
 }
+
+export const PATIENT_CALLS = "patient-calls";
 
 /** One query. It has no request number and changes nothing. */
 export interface ReadFrame extends Route {

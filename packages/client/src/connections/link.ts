@@ -26,6 +26,7 @@ import type {
   ServerHello,
   SitesReport,
 } from "./dial.ts";
+import { PATIENT_CALLS } from "./dial.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
 import { Liveness } from "./liveness.ts";
@@ -389,7 +390,9 @@ export class Link {
     const id = this.#nextId++;
     if (this.#liveness.noteRequest(handler.isWatch === true)) this.#options.requestSent();
     this.#handlers.set(id, handler);
-    const frame = createFrame(id);
+    let frame = createFrame(id);
+    if (frame.kind === "call" && frame.isPatient === true && !this.features.includes(PATIENT_CALLS))
+      frame = { ...frame, isPatient: false };
     if (frame.kind === "call" && frame.command.length >= LARGE_COMMAND_BYTES) this.#uploadId = id;
     if (handler.isUrgent === true) this.#renewalLane.add(frame, this.#options.clock.nowMs());
     this.#connection?.send(frame);

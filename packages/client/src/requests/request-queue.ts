@@ -124,6 +124,11 @@ export class RequestQueue<R extends Queued<R>> {
     return this.#waiting.delayMs;
   }
 
+  /** Whether the window admits a further request. */
+  get hasCapacity(): boolean {
+    return this.#window.hasRoom();
+  }
+
   /** When `take` may return a request although no answer has returned a ticket. */
   get probeAtMs(): number {
     return this.#sentMs + this.#window.targetMs * 2 ** this.#probeCount;

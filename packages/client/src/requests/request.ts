@@ -130,6 +130,8 @@ export class Request implements ResponseHandler {
   shortcut: "untried" | "taken" | "failed" = "untried";
   isUrgent = false;
   isRelayedMainCall = false;
+  /** See `CallFrame.isPatient`. */
+  isPatient = false;
   origin: Origin | undefined = undefined;
   /** Its place in the queue of its lane; null in a lane without one. */
   place: Place<Request> | null = null;
@@ -264,7 +266,7 @@ export class Request implements ResponseHandler {
     const { content } = this;
     const { group } = this.#owner;
     if (content.kind === "call") {
-      return {
+      const call = {
         kind: "call",
         id,
         group,
@@ -274,7 +276,8 @@ export class Request implements ResponseHandler {
         releasedTo: this.session?.releasedTo ?? 0,
         machine: content.machine,
         command: content.bytes,
-      };
+      } as const;
+      return this.isPatient ? { ...call, isPatient: true } : call;
     }
     return {
       kind: "read",

@@ -27,7 +27,7 @@
  * - A violation fails the request with `ASSERTION`. It never throws into the user's process.
  */
 import { type Clock, type Code, IdMap, type LeaseTime, nameNodes, onAbort, QuorateError } from "@quorate/base";
-import { isUrgent, type Reply } from "@quorate/machine";
+import { IS_PATIENT, isUrgent, type PatientCallOptions, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Link } from "../connections/link.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
@@ -72,6 +72,8 @@ const RESERVED_PAUSES = { retryMsMin: 2, retryMsMax: 64 };
 const FIRST_READS = 4_096;
 /** Further urgent calls take turns with the other calls, under an origin of their own. */
 const URGENT_CALLS_MAX = 256;
+/** A patient call may keep its place in the window for long. It must leave one to the `release` that it waits for. */
+const PATIENT_CALLS_MAX = 16;
 const SURPLUS_URGENT = { key: Symbol("urgent") };
 
 /** What `Requests` needs from the other parts of the client. */
@@ -352,7 +354,7 @@ export class Requests implements RequestOwner {
 
   // ── starting ──
 
-  #start(content: RequestContent, options: OptionsWithOrigin, onEnd: OnEnd): void {
+  #start(content: RequestContent, options: OptionsWithOrigin & PatientCallOptions, onEnd: OnEnd): void {
     const { clock, limits } = this.#options;
     const { timeoutMs = limits.timeoutMs, signal } = options;
     const mayOvertake = content.kind === "call" && isUrgent(content.machine, content.bytes);
@@ -377,6 +379,7 @@ export class Requests implements RequestOwner {
     }
     this.#addRequest(request);
     request.origin = options[ORIGIN];
+    request.isPatient = options[IS_PATIENT] === true;
     if (lane === "call") this.#startCall(request, request.startedMs);
     else if (lane === "read") this.#startRead(request, responder as "leader" | "any");
     else this.#sendSoon(request);
@@ -493,6 +496,7 @@ export class Requests implements RequestOwner {
     request.session = session;
     request.number = session.nextNumber();
     this.#callQueue.noteSent(request, nowMs);
+    request.isPatient &&= this.#sentCalls < PATIENT_CALLS_MAX && this.#callQueue.hasCapacity;
     this.#send(request, link);
   }
 
@@ -768,7 +772,8 @@ export class Requests implements RequestOwner {
    */
   #finish(request: Request, error: QuorateError | null, reply: Reply | null): void {
     if (!this.#move(request, "ended")) return;
-    if (reply !== null) this.#order.noteApplied(request, reply.revision);
+    // The reply to a patient call may have a later revision than the call, so assume the earliest.
+    if (reply !== null) this.#order.noteApplied(request, request.isPatient ? 0 : reply.revision);
     this.#order.remove(request);
     if (request.number > 0 && error?.outcome !== "unknown") request.session?.markFinished(request.number);
     const queue = request.place?.queue;

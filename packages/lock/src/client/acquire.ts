@@ -2,7 +2,7 @@
  * Acquires locks, by the lock rules of docs/internals/protocol-locks.md.
  *
  * 1. The command `acquire` creates a claim, which the log grants or queues.
- * 2. A queued claim is watched until an event reports its grant. Just before its deadline, it leaves the queue.
+ * 2. The reply to a patient claim may report a later grant. Any other queued claim is watched until an event does. Just before its deadline, it leaves the queue.
  * 3. The grant is confirmed through the log only if too little of its lease is left.
  *
  * Invariants:
@@ -10,7 +10,15 @@
  * - If the caller gets no lock, its claim leaves the log.
  */
 import { forwardAbort, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
-import { type Caller, lineageOf, LocalLease, localLeaseMs, type SessionLease } from "@quorate/machine";
+import {
+  type Caller,
+  IS_PATIENT,
+  lineageOf,
+  LocalLease,
+  localLeaseMs,
+  type PatientCallOptions,
+  type SessionLease,
+} from "@quorate/machine";
 
 import { encodeCommand, type LockResult, decodeResult } from "../machine/command.ts";
 import { SESSION_TTL_MS_MAX } from "../machine/limits.ts";
@@ -31,6 +39,8 @@ const ACQUIRE_TRIES_MAX = 3;
 /** Work begins with more than this share of a lease, unless `REFRESHES_MAX` attempts do not achieve that (lock rule 3). */
 const USEFUL_SHARE = 1 / 2;
 const REFRESHES_MAX = 2;
+/** With less time left, a claim cannot afford that the leader holds it back (lock rules 5 and 6). */
+const PATIENT_MS_MIN = 1_000;
 
 /** Parameters of `acquireClaim`. A claim is one request for one or several locks. */
 export interface Acquisition extends DiagnosedClaim {
@@ -55,6 +65,8 @@ interface CreatedClaim {
   readonly logTimeMs: number;
   /** How often the client had changed clusters when it sent that request. */
   readonly replacements: number;
+  /** Whether the leader may have held that request or its reply back. */
+  readonly isPatient: boolean;
 }
 
 /**
@@ -70,8 +82,8 @@ export async function acquireClaim(acquisition: Acquisition): Promise<HeldLock |
       if (acquisition.ifBusy === "throw") throw await diagnosis.createError("at once (ifAvailable)");
       return null;
     }
-    const { confirmer, status, sentAt } = created;
-    confirmer.dequeuer.noteReply(sentAt.nowMs);
+    const { confirmer, status, sentAt, isPatient } = created;
+    confirmer.dequeuer.noteReply(sentAt.nowMs, isPatient ? "upper-bound" : "exact");
     const grant = status.state === "held" ? createGrant(confirmer.lease, status.token, sentAt) : null;
     if (grant === null) diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
     if (grant !== null && findShortLease(acquisition, confirmer, grant, USEFUL_SHARE) === null)
@@ -106,7 +118,7 @@ async function createClaim(
       const lease = await caller.session({ timeoutMs: 0, signal });
       const sentAt = lease.clock.read();
       const { replacements } = lineageOf(caller);
-      const { result, logTimeMs } = await sendAcquire(acquisition, lease, cancellation);
+      const { result, logTimeMs, isPatient } = await sendAcquire(acquisition, lease, cancellation);
       if (result.kind === "busy") {
         if (acquisition.ifBusy !== "throw") return null;
         // This result does not name its session.
@@ -118,7 +130,7 @@ async function createClaim(
       if (result.kind !== "claim") throw unexpectedAnswerError("acquire", result.kind);
       wasCreated = true;
       if (result.session === lease.id)
-        return { confirmer: getConfirmer(lease), status: result.status, sentAt, logTimeMs, replacements };
+        return { confirmer: getConfirmer(lease), status: result.status, sentAt, logTimeMs, replacements, isPatient };
     }
     throw sessionEndedError(joinNames(acquisition));
   } catch (error) {
@@ -132,7 +144,7 @@ async function sendAcquire(
   { caller, clock, claim, wants, ifBusy, delayMs, value }: Acquisition,
   { ttlMs: sessionTtlMs }: SessionLease,
   { signal, deadlineMs }: Cancellation,
-): Promise<{ readonly result: LockResult; readonly logTimeMs: number }> {
+): Promise<{ readonly result: LockResult; readonly logTimeMs: number; readonly isPatient: boolean }> {
   if (sessionTtlMs > SESSION_TTL_MS_MAX) {
     const message = `a lock needs a session that lives at most ${SESSION_TTL_MS_MAX} ms, but this one lives ${sessionTtlMs} ms. Connect with a lower sessionTtlMs (--ttl)`;
     throw new QuorateError("BAD_OPTION", "not-applied", message);
@@ -141,8 +153,10 @@ async function sendAcquire(
   const command = encodeCommand({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value });
   // The client sheds only calls whose deadline it knows.
   const timeoutMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs - clock.nowMs()));
-  const reply = await caller.call(LOCK_MACHINE, command, { timeoutMs, signal });
-  return { result: decodeResult(reply.bytes), logTimeMs: reply.logTimeMs };
+  const isPatient = wait && (timeoutMs === 0 || timeoutMs >= PATIENT_MS_MIN);
+  const options: PatientCallOptions = { timeoutMs, signal, [IS_PATIENT]: isPatient };
+  const reply = await caller.call(LOCK_MACHINE, command, options);
+  return { result: decodeResult(reply.bytes), logTimeMs: reply.logTimeMs, isPatient };
 }
 
 /**

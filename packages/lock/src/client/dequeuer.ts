@@ -54,8 +54,9 @@ export class Dequeuer {
   }
 
   /** Must be called with the reply to a command that was sent at `sentMs`. */
-  noteReply(sentMs: number): void {
-    this.#roundTrips.add(sentMs, this.#clock.nowMs());
+  noteReply(sentMs: number, measurement: "exact" | "upper-bound" = "exact"): void {
+    if (measurement === "exact") this.#roundTrips.add(sentMs, this.#clock.nowMs());
+    else this.#roundTrips.addUpperBound(sentMs, this.#clock.nowMs());
   }
 
   /** Call `remove` when the wait is over. */

@@ -17,6 +17,12 @@ export class RoundTrips {
     return Math.min(this.#presentMs, this.#lastMs);
   }
 
+  /** For a reply that the leader may have held back. It never raises the estimate, nor makes it reliable. */
+  addUpperBound(sentMs: number, nowMs: number): void {
+    if (this.#periodStartMs === Infinity) this.#periodStartMs = nowMs;
+    this.#presentMs = Math.min(this.#presentMs, nowMs - sentMs);
+  }
+
   add(sentMs: number, nowMs: number): void {
     if (sentMs >= this.#periodStartMs) this.isReliable = true;
     if (this.#periodStartMs === Infinity || sentMs >= this.#periodStartMs + PERIOD_MS) {

@@ -11,6 +11,13 @@ export interface RevisionReadOptions extends ReadOptions {
   readonly [NEEDED_REVISION]?: number;
 }
 
+export const IS_PATIENT: unique symbol = Symbol.for("quorate.isPatient");
+
+export interface PatientCallOptions extends CallOptions {
+  /** See `QueuedRequestId.isPatient`. */
+  readonly [IS_PATIENT]?: boolean;
+}
+
 /** The rules for the fields of {@link CallOptions}. */
 export const CALL_OPTIONS: Signature = { timeoutMs: argument.duration, signal: argument.abortSignal };
 

@@ -51,6 +51,8 @@ export interface ClientHello {
   readonly credential: string;
 }
 
+type Writable<T> = { -readonly [K in keyof T]: T[K] };
+
 const WINDOW_BYTES_MAX = 2 ** 32 - 1;
 const FEATURES_MAX = 256;
 
@@ -138,8 +140,10 @@ function decodeLeaders(value: unknown): readonly GroupLeader[] {
 /** Converts a client's frame to an item. */
 function encodeClientItem(frame: ClientFrame): Item {
   switch (frame.kind) {
-    case "call":
-      return [ClientTag.call, frame.id, frame.session, frame.number, frame.releasedTo, frame.machine, frame.command];
+    case "call": {
+      const tag = frame.isPatient === true ? ClientTag.patientCall : ClientTag.call;
+      return [tag, frame.id, frame.session, frame.number, frame.releasedTo, frame.machine, frame.command];
+    }
     case "read":
       return [
         ClientTag.read,
@@ -239,8 +243,9 @@ function readId(item: Item): number {
 function decodeClientItem(item: Item, { group, passOn }: Route): ClientFrame {
   switch (item[0]) {
     case ClientTag.call:
+    case ClientTag.patientCall: {
       checkItemSize(item, 7);
-      return {
+      const call: Writable<Extract<ClientFrame, { kind: "call" }>> = {
         kind: "call",
         id: readId(item),
         group,
@@ -251,6 +256,9 @@ function decodeClientItem(item: Item, { group, passOn }: Route): ClientFrame {
         machine: readText(item[5]),
         command: expectBytes(item[6]),
       };
+      if (item[0] === ClientTag.patientCall) call.isPatient = true;
+      return call;
+    }
     case ClientTag.read:
       checkItemSize(item, 6);
       return {

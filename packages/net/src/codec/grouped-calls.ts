@@ -22,6 +22,7 @@ export function countGroupable(frames: readonly ClientFrame[], start: number, co
 function isInGroup(first: CallFrame, frame: ClientFrame | undefined, offset: number): boolean {
   return (
     frame?.kind === "call" &&
+    frame.isPatient !== true &&
     frame.id === first.id + offset &&
     frame.number === first.number + offset &&
     frame.session === first.session &&

@@ -2,6 +2,7 @@
  * The numbers that name the kind of each item in a frame. A number never gets another meaning, even
  * when it is no longer used. `docs/low-level/wire-protocol.md` lists all kinds with their fields.
  */
+import { PATIENT_CALLS } from "@quorate/client";
 
 /** The version of the wire format. Every frame begins with it. */
 export const WIRE_VERSION = 1;
@@ -61,6 +62,7 @@ export const ClientTag = {
   /** Says to which group the requests after it go, and whether to pass them on to the leader. */
   route: 11,
   nodeRequest: 12,
+  patientCall: 13,
   /** Stands for several consecutive calls. */
   calls: 14,
 } as const;
@@ -90,7 +92,7 @@ export const ServerTag = {
 export const GROUPED_CALLS = "grouped-calls";
 
 /** What this node announces to clients. A node closes the connection at a tag that it does not know. */
-export const NODE_FEATURES: readonly string[] = [GROUPED_CALLS];
+export const NODE_FEATURES: readonly string[] = [GROUPED_CALLS, PATIENT_CALLS];
 
 /**
  * Kinds of log entries. Frames do not contain these words, but their indexes in this list. The same

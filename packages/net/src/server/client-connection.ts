@@ -1,4 +1,4 @@
-import { IdMap, QuorateError } from "@quorate/base";
+import { IdMap, type QueuedRequestId, QuorateError } from "@quorate/base";
 import type { ClientFrame, NodeEndpoint, ServerFrame } from "@quorate/client";
 import { isUrgent, Reader, type Reply } from "@quorate/machine";
 import { decodeClientFrames, decodeClientHello, encodeServerFrames, encodeServerHello } from "../codec/index.ts";
@@ -319,7 +319,8 @@ export class ClientConnection {
       return replica.activate(frame.force, (error) => this.#answer(frame, error, EMPTY_REPLY));
     }
     this.sessions.set(frame.group, frame.session);
-    const request = { session: frame.session, number: frame.number };
+    const { session, number, isPatient } = frame;
+    const request: QueuedRequestId = isPatient === true ? { session, number, isPatient } : { session, number };
     replica.submit(request, frame.releasedTo, frame.machine, frame.command, (error, reply) =>
       this.#answer(frame, error, reply),
     );

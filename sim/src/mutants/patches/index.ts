@@ -88,6 +88,7 @@ import { linkBugs } from "./330-links.ts";
 import { logBugs } from "./340-logs.ts";
 import { sessionReadBugs } from "./400-session-reads.ts";
 import { embeddedBugs } from "./410-embedded.ts";
+import { patientClaimBugs } from "./470-patient-claims.ts";
 import { groupedCallBugs } from "./490-grouped-calls.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { healthBugs } from "./320-health.ts";
@@ -189,5 +190,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...logBugs,
   ...sessionReadBugs,
   ...embeddedBugs,
+  ...patientClaimBugs,
   ...groupedCallBugs,
 ];
