@@ -45,7 +45,10 @@ export class MachineReader {
   /** @throws QuorateError `UNKNOWN_MACHINE`. */
   async describe(machine: string): Promise<MachineDescription> {
     if (machine === "" || machine.length > MACHINE_NAME_LENGTH_MAX) throw unknownMachine(machine);
-    const [description] = await this.#describe(await this.#createRequest(machine));
+    const [description] = await this.#describe(await this.#createRequest(machine)).catch((error: unknown) => {
+      if (hasCode(error, "UNKNOWN_MACHINE")) return [];
+      throw error;
+    });
     if (description === undefined) throw unknownMachine(machine);
     return description;
   }
