@@ -13,6 +13,7 @@ import {
   type Image,
   machineNameOf,
   machinesOf,
+  namesOf,
   plainCommandOf,
   type Reply,
   SESSION_MACHINE,
@@ -80,8 +81,7 @@ export class MachineInspection implements NodePart {
         machine: name,
         kind: isKeyed(definition) ? "keyed" : reducer === undefined ? "hand-written" : "reducer",
         version: inForce.length === 0 ? 0 : Math.min(...inForce),
-        commands: reducer?.commands === undefined ? null : Object.keys(reducer.commands),
-        queries: reducer?.queries === undefined ? null : Object.keys(reducer.queries),
+        ...namesOf(definition),
         answersQueries: reducer?.query !== undefined,
       };
     });

@@ -1,5 +1,5 @@
 import { hideCredentials, QuorateError, showTable } from "@quorate/base";
-import { escapeControls } from "@quorate/io";
+import { escapeControls, machineJson, showMachineValue } from "@quorate/io";
 
 /**
  * Keys, values and names come from other users. A terminal gets their control characters escaped,
@@ -47,6 +47,13 @@ export function printError(error: unknown, json: boolean): void {
       ? error.message
       : hideCredentials(error instanceof Error ? error.message : String(error));
   const outcome = error instanceof QuorateError ? error.outcome : "";
-  if (json) writeLine(process.stderr, JSON.stringify({ error: code, outcome, message }));
-  else printMessage(`${message}${code === "" ? "" : ` (${code})`}`);
+  const refused = error instanceof QuorateError ? error.refused : undefined;
+  if (json) {
+    const ofRefusal = refused === undefined ? {} : { refused: machineJson(refused) };
+    return writeLine(process.stderr, JSON.stringify({ error: code, outcome, message, ...ofRefusal }));
+  }
+  const data = refused?.data === undefined ? "" : ` ${showMachineValue(refused.data)}`;
+  printMessage(
+    `${message}${code === "" ? "" : ` (${code}${refused === undefined ? "" : `: ${refused.code}${data}`})`}`,
+  );
 }

@@ -26,8 +26,6 @@ export interface ReducerNeeds {
   readonly effects?: boolean;
   readonly timer?: { readonly fire: unknown; readonly dueDateMs?: unknown };
   readonly query?: unknown;
-  readonly commands?: object;
-  readonly queries?: object;
 }
 
 export type MachineNeeds = Readonly<Record<"dates" | "datedQueries" | "effects" | "timedEffects", boolean>>;

@@ -4,7 +4,6 @@ import {
   checkBytes,
   checkInt,
   checkList,
-  checkNullable,
   checkNumber,
   checkOneOf,
   checkText,
@@ -31,9 +30,9 @@ export interface MachineDescription {
   readonly kind: "reducer" | "keyed" | "hand-written";
   /** The version in force; 0 if there is none yet, or if only groups on other nodes have the machine. */
   readonly version: number;
-  /** Null unless the reducer names its commands. */
-  readonly commands: readonly string[] | null;
-  readonly queries: readonly string[] | null;
+  /** The names, if the reducer has any. */
+  readonly commands: readonly string[];
+  readonly queries: readonly string[];
   /** Whether the reducer has `query` or `queries`. */
   readonly answersQueries: boolean;
 }
@@ -75,7 +74,7 @@ export const machineCodecs: MachineCodecs = /* @__PURE__ */ createCodecs();
 function createCodecs(): MachineCodecs {
   const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
   const machine = checkText(MACHINE_NAME_LENGTH_MAX);
-  const names = checkNullable(checkList(checkText(Infinity), Infinity));
+  const names = checkList(checkText(Infinity), Infinity);
   const bytes = checkBytes(Infinity);
   const description = objectField<MachineDescription>({
     machine,

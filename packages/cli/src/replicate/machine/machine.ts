@@ -97,8 +97,8 @@ async function list(options: CommonOptions): Promise<void> {
       machine,
       kind,
       version || "-",
-      commands?.join(",") || "-",
-      queries?.join(",") || "-",
+      commands.join(",") || "-",
+      queries.join(",") || "-",
     ]),
   );
 }

@@ -1,4 +1,4 @@
-/** Turns the words of a command line into a command or query. The machine's definition says how, never their spelling. */
+/** Turns the words of a command line into a command or query. The first word is a name only if the machine has that name. */
 import { nearestName, QuorateError, reasonOf } from "@quorate/base";
 import { MACHINE_TAGS, readInput, tagOf } from "@quorate/io";
 import type { MachineDescription } from "@quorate/sdk";
@@ -16,16 +16,23 @@ export async function parseMessage(
   };
   if (kind === "query" && !answersQueries)
     refuse(`has no queries. For its state, run: quorate machine read ${machine}`);
-  if (names === null) {
-    if (second !== undefined) refuse(`has no named ${plural}. Give the whole ${kind} as one JSON value`);
-    return parseValue(kind, first);
+  if (names.includes(first)) return [first, second === undefined ? undefined : await parseValue("argument", second)];
+  if (names.length === 0 && second !== undefined)
+    refuse(`has no named ${plural}. Give the whole ${kind} as one JSON value`);
+  // A reducer with names may have `apply` or `query` too.
+  if (names.length === 0 || (second === undefined && (first === "-" || isJson(first)))) return parseValue(kind, first);
+  const meant = nearestName(first, names);
+  const hint = meant === undefined ? "" : ` (did you mean ${meant}?)`;
+  return refuse(`has no ${kind} ${JSON.stringify(first)}${hint}. Its ${plural} are: ${names.join(", ")}`);
+}
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
   }
-  if (!names.includes(first)) {
-    const meant = nearestName(first, names);
-    const hint = meant === undefined ? "" : ` (did you mean ${meant}?)`;
-    refuse(`has no ${kind} ${JSON.stringify(first)}${hint}. Its ${plural} are: ${names.join(", ")}`);
-  }
-  return [`~${first}`, second === undefined ? undefined : await parseValue("argument", second)];
 }
 
 async function parseValue(what: string, text: string): Promise<unknown> {

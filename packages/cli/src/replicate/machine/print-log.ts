@@ -33,12 +33,10 @@ export async function printLog(
   await writeLines("-", lines());
 }
 
-/** An older version of a reducer with `commands` may have had others, or `apply`. */
 function decodeMessage({ kind, commands }: MachineDescription, bytes: Uint8Array): Message {
   if (kind !== "reducer") return { command: bytes };
   const command = decodeWithMaps(bytes);
-  const name =
-    Array.isArray(command) && command.length <= 2 ? commands?.find((each) => `~${each}` === command[0]) : undefined;
+  const name = Array.isArray(command) && command.length <= 2 ? commands.find((each) => each === command[0]) : undefined;
   return name === undefined ? { command } : { name, argument: (command as readonly unknown[])[1] };
 }
 
