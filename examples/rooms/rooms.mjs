@@ -1,6 +1,6 @@
 // The state machine of one chat room. Every server runs it. The web page imports it, too, because
 // it describes the commands.
-import { fromReducer, keyed } from "quorate";
+import { DELETE_STATE, fromReducer, keyed } from "quorate";
 
 /** A room keeps only its latest messages, so that it never needs more than some 100 KiB. */
 const MESSAGES_MAX = 100;
@@ -53,10 +53,10 @@ const room = fromReducer({
   },
 
   // Deletes a room that has been empty for a while: Quorate calls `fire` at the time that `dueMs`
-  // returns, and `fire` returns no new state.
+  // returns, and `fire` returns `DELETE_STATE`.
   timer: {
     dueMs: (room) => room.emptySinceMs + EMPTY_MS_MAX,
-    fire: () => undefined,
+    fire: () => DELETE_STATE,
   },
 
   // Anybody can send anything to a server. If this function throws, the command is refused.

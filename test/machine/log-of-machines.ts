@@ -169,6 +169,7 @@ export function changed<S extends Shape>(
 export class LogOfMachines {
   composite: Composite;
   nowMs = 0;
+  readDateMs: () => number | undefined = () => undefined;
   /** Every batch so far, so that a test can replay them on another composite. */
   readonly batches: Uint8Array[] = [];
   private lastNonce = 1000;
@@ -184,6 +185,8 @@ export class LogOfMachines {
     const bytes = encodeBatch(
       this.nowMs,
       requests.map(([request, releasedTo, machine, command]) => ({ request, releasedTo, machine, command })),
+      [],
+      this.readDateMs(),
     );
     this.batches.push(bytes);
     return repliesOf(this.composite, bytes);

@@ -68,6 +68,7 @@ export type {
   QueryHandlers,
 } from "./reducer/named-types.ts";
 export type { CommandVersions, InferredMachine, ReducerArgument } from "./reducer/reducer-argument.ts";
+export { DELETE_STATE } from "./reducer/delete-state.ts";
 export { fromReducer } from "./reducer/from-reducer.ts";
 export {
   type OpenResult,

@@ -19,6 +19,11 @@
  * @packageDocumentation
  */
 
+import { guardSources } from "@quorate/server/guard-sources";
+
+// Libraries such as lodash store `Math.random` when they are loaded, which is before any node starts.
+guardSources();
+
 // Connect to a cluster, and use its keys, locks and logs.
 export { connect } from "@quorate/server/connect";
 export {

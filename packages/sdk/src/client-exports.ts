@@ -94,6 +94,7 @@ export {
   type Exact,
   type FieldOf,
   failReplica,
+  DELETE_STATE,
   fromReducer,
   type IfReplying,
   type Image,

@@ -5,6 +5,7 @@ import { isRejoinStep, type Replica } from "@quorate/log";
 import type { CallOptions, ReducerMachineDefinition } from "@quorate/machine";
 import { type Quorate } from "@quorate/sdk";
 import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
+import { guardSources } from "./guard-sources.ts";
 import { refuseNodeInSimulation } from "./connect.ts";
 import { connectNodeClient } from "./node-client.ts";
 import type { NodeOptions } from "./node-options.ts";
@@ -82,6 +83,7 @@ export interface EmbeddedNode extends Quorate {
 export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   refuseNodeInSimulation("createNode");
   argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, arguments);
+  guardSources();
   // A return takes up to three starts: one marks the folder, one gets the invitation, and one sets the data aside.
   for (let count = 1; ; count++) {
     try {

@@ -159,6 +159,10 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.findTargets?.(batch) ?? [];
   }
 
+  get needsDates(): boolean {
+    return this.inner.needsDates === true;
+  }
+
   get timeline(): number {
     return this.inner.timeline ?? 0;
   }

@@ -1,3 +1,5 @@
+import { findGuardedClock, guards, noteRandomness } from "@quorate/base";
+
 type Target = Record<string, unknown>;
 
 interface Platform {
@@ -180,6 +182,12 @@ function setTrap(target: Target, name: string, displayName: string): (() => void
 
 function createTrap(original: PlatformFunction, name: string): object {
   const find = (): PlatformFunction => {
+    // A reducer meets the same guards as on a real node.
+    if (guards.time !== null) {
+      const clock = findGuardedClock(name);
+      if (clock !== undefined) return clock;
+      if (/^(?:Math|crypto)\./u.test(name)) noteRandomness(`${name}()`);
+    }
     const standIn = (findStandIn ?? findBetweenRuns)(name, original) ?? (HARMLESS.test(name) ? original : undefined);
     if (standIn !== undefined) return standIn;
     throw new Error(`${name} was called inside a simulated run: use the clock or the seed that was handed in`);

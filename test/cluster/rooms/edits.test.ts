@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
-import { fromReducer } from "@quorate/machine";
+import { DELETE_STATE, fromReducer } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
 import { ADMIN } from "../../../packages/server/src/security/permission.ts";
@@ -16,7 +16,7 @@ const holds = keyed(
     initial: { untilMs: Infinity, session: 0 },
     apply: (_hold, forMs: number, { logTimeMs, session }) => [{ untilMs: logTimeMs + forMs, session }, null],
     sessionEnded: (hold, session) => (session === hold.session ? { ...hold, session: 0 } : hold),
-    timer: { dueMs: ({ untilMs }) => untilMs, fire: () => undefined },
+    timer: { dueMs: ({ untilMs }) => untilMs, fire: () => DELETE_STATE },
   }),
 );
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
-import { compose, fromReducer, machineAddress } from "@quorate/machine";
+import { compose, DELETE_STATE, fromReducer, machineAddress } from "@quorate/machine";
 import { MailGroup } from "../effects/mail.ts";
 import { Group, overflow, recorder, reserve, resolve, write } from "../../machine/keyed-group.ts";
 import { restored } from "../../machine/log-of-machines.ts";
@@ -38,7 +38,7 @@ test("one clock step fires at most 1,000 timers with dates", () => {
       version: 1,
       initial: Infinity,
       apply: () => [0, null],
-      timer: { dueDateMs: (state) => state, fire: () => undefined },
+      timer: { dueDateMs: (state) => state, fire: () => DELETE_STATE },
     }),
   );
   const machine = definition.create({ resultBytesMax: 1_000, date: { nowMs: 0, logTimeOf: () => 0 } });

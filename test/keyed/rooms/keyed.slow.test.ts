@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyed, type KeyedShape } from "@quorate/keyed";
-import { compose, encodeBatch, fromReducer, machineAddress } from "@quorate/machine";
+import { compose, encodeBatch, DELETE_STATE, fromReducer, machineAddress } from "@quorate/machine";
 import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { imageBytes, LogOfMachines, restored } from "../../machine/log-of-machines.ts";
 import { keysQuery } from "./keys-query.ts";
@@ -38,7 +38,7 @@ const room = fromReducer({
   },
   timer: {
     dueMs: (state) => state!.closesMs, // is never called for a deleted room
-    fire: () => undefined,
+    fire: () => DELETE_STATE,
   },
   sessionEnded(state, session) {
     const users = Object.entries(state!.users).filter(([, owner]) => owner !== session);

@@ -39,6 +39,7 @@ function start() {
     digests: { differingPeerCount: 0 },
     audits: { agreedTo: 0 },
     health: new Health(),
+    mayApply: () => true,
   };
   const queue = new ApplyQueue(parts as never);
   const repair = new Repair({ ...parts, queue } as never);

@@ -157,7 +157,7 @@ test("a batch that ends inside a number or a name, or has too long a one, is ref
     [body(...Buffer.alloc(8, 0x80), 1), /longer than 8 bytes/],
     [named(65), /has 65 characters/],
     [body(0), /too few/],
-    [sealed(Uint8Array.of(3, ...new Uint8Array(14))), /format 3 is unknown/],
+    [sealed(Uint8Array.of(5, ...new Uint8Array(14))), /format 5 is unknown/],
   ])
     assert.throws(() => decodeBatch(bytes), reason);
 });
@@ -174,8 +174,21 @@ test("a log time must be finite and not negative, on both ways", () => {
 test("a look at the log time refuses what does not begin like a batch", () => {
   const bytes = encodeBatch(5, []);
   assert.equal(peekBatchLogTimeMs(bytes), 5);
-  for (const other of [bytes.subarray(0, -1), bytes.with(0, 3)])
+  for (const other of [bytes.subarray(0, -1), bytes.with(0, 5)])
     assert.throws(() => peekBatchLogTimeMs(other), corrupt);
+});
+
+test("a batch keeps its date, also beside a note", () => {
+  const note = Uint8Array.of(7);
+  for (const dateMs of [0, 1_800_000_000_000]) {
+    assert.deepEqual(decodeBatch(encodeBatch(5, [], [], dateMs)), {
+      logTimeMs: 5,
+      dateMs,
+      commands: [],
+      activations: [],
+    });
+    assert.deepEqual(findNote(encodeBatch(5, [], [noteActivation(note)], dateMs)), note);
+  }
 });
 
 test("a note travels among the activations, but is none of them", () => {

@@ -76,9 +76,12 @@ for (const [kind, setup] of KINDS) {
       if (changes) value.key++;
       return [map.with(2, value), map.size];
     } })`;
-    const machine = new OneReducer(compileFunction(source, ["fromReducer", "initial"])(fromReducer, numbers(2)), setup);
-    assert.match(String(machine.call(true)), /^MACHINE_FAULT: .*"apply" changed map\.get/);
-    assert.deepEqual([machine.call(false), machine.call(false)], [2, 3]);
+    const reducer = compileFunction(source, ["fromReducer", "initial"])(fromReducer, numbers(2));
+    for (const logVersion of [10, 11]) {
+      const machine = new OneReducer(reducer, { ...setup, logVersion });
+      assert.match(String(machine.call(true)), /^MACHINE_FAULT: .*"apply" changed .* in place/);
+      assert.deepEqual([machine.call(false), machine.call(false)], [2, 3]);
+    }
   });
 }
 

@@ -104,14 +104,18 @@ for (const [kind, setup] of KINDS) {
 
   test(`${kind}: in sloppy mode, every change in place fails and changes nothing, in small and large states`, () => {
     for (const [what, change] of Object.entries(CHANGES)) {
-      for (const length of [1, 1_000]) {
+      for (const [length, logVersion] of [
+        [1, 11],
+        [1_000, 11],
+        [1_000, 10],
+      ]) {
         const fields = `
           initial: { count: 0, rows: Array.from({ length: ${length} }, () => ({ seat: "" })), names: new Map(),
             tags: new Set([1]), day: new Date(5), cells: new Uint8Array(5) },
           apply: (state, changes) => { if (changes) ${change}; return [{ ...state }, "done"]; }`;
-        const machine = new OneReducer(defineSloppy(fields), setup);
+        const machine = new OneReducer(defineSloppy(fields), { ...setup, logVersion });
         const before = machine.read();
-        assert.match(String(machine.call(true)), /^MACHINE_FAULT: "apply" changed state.* in place/, what);
+        assert.match(String(machine.call(true)), /^MACHINE_FAULT: .*(?:read-only|incompatible receiver)/, what);
         assert.equal(machine.call(false), "done");
         assert.deepEqual(machine.read(), before, what);
       }
@@ -175,7 +179,7 @@ test("a sloppy library that strict code calls cannot change a small state in sil
   assert.match(String(machine.call("a")), /changed state in place/);
 });
 
-test("strict code gets a large state itself, without a copy", () => {
+test("a large state is not copied for each call", () => {
   const seen = new Set<unknown>();
   const initial = Array.from({ length: 1_000 }, (_, index) => index);
   const machine = new OneReducer(

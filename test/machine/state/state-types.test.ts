@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { actor } from "@quorate/actor";
 import { keyed } from "@quorate/keyed";
-import { fromReducer, PersistentMap } from "@quorate/machine";
+import { DELETE_STATE, fromReducer, PersistentMap } from "@quorate/machine";
 
 interface Order {
   readonly status: "open" | "paid";
@@ -46,7 +46,7 @@ test("a room may be deleted without `undefined` in the type of its state, but no
   const { reducer } = fromReducer({
     ...base,
     apply: (order, isLast: boolean) => (isLast ? [undefined, order.stars] : [{ ...order, status: "paid" }, 0]),
-    timer: { dueMs: ({ stars }) => stars, fire: () => undefined },
+    timer: { dueMs: ({ stars }) => stars, fire: () => DELETE_STATE },
   });
   assert.deepEqual(reducer.apply(initial, true, at), [undefined, 1]);
   // @ts-expect-error A forgotten `return` would delete every room.

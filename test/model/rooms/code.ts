@@ -2,9 +2,11 @@
  * The code that a user would write, both as reducers and as an application. A room does what an action says, and notes
  * that in its journal. A room that deletes itself sends the journal to the archive, so nothing that happened is lost.
  */
+import { compileFunction } from "node:vm";
 import { loadApp, queue, room, typed } from "@quorate/app";
 import { keyed } from "@quorate/keyed";
-import { fromReducer, refuse } from "@quorate/machine";
+import { DELETE_STATE, fromReducer, refuse } from "@quorate/machine";
+import { guardSources } from "@quorate/server/guard-sources";
 import * as v from "valibot";
 import { hang, spend } from "../../../sim/src/world/runners.ts";
 
@@ -32,6 +34,7 @@ export interface Entry {
   readonly dateMs: number;
   /** Only reducers know these. */
   readonly logTimeMs?: number;
+  readonly clockMs?: number;
   readonly session?: number;
   /** Only for the end of a session. */
   readonly isMove?: boolean;
@@ -70,9 +73,24 @@ const resultOf = ({ fails }: Action, id: string, journal: readonly Entry[]) =>
 
 const INITIAL = { journal: [], padding: "", timer: null };
 
+guardSources();
+const setSloppily = compileFunction("object.changed = true", ["object"]);
+/** In place of most throws, a reducer makes one of the mistakes that fail a call. Each returns the next state. */
+const MISTAKES = [
+  (state) => (Math.random(), state),
+  (state) => (setSloppily(state.journal.at(-1) ?? state), state),
+  () => undefined,
+];
+export const MISTAKE_WORDS = /used Math\.random|read-only|must return an array|returned no state/u;
+
 function reduce(state, action: Action, { logTimeMs, session }, self, ending = {}) {
+  const mistake = action.fails === "throw" ? MISTAKES[action.tag.charCodeAt(action.tag.length - 1) % 4] : undefined;
+  if (mistake !== undefined) {
+    self.addJob(QUEUE, action.tag);
+    return mistake(state) && [state, null];
+  }
   const { dateMs } = self;
-  const journal = [...state.journal, { tag: action.tag, dateMs, logTimeMs, session, ...ending }];
+  const journal = [...state.journal, { tag: action.tag, dateMs, clockMs: Date.now(), logTimeMs, session, ...ending }];
   if (action.deletes) self.send(MACHINES.archive, `${state.name}:${self.key}`, journal);
   // A target is a machine, or its name.
   const send = (name, id, sent) => self.send(id.length === 1 ? name : MACHINES[name], id, sent);
@@ -83,7 +101,7 @@ function reduce(state, action: Action, { logTimeMs, session }, self, ending = {}
   const timer =
     set === undefined ? state.timer : set && { ...set, dueMs: (set.onDate ? dateMs : logTimeMs) + set.afterMs };
   const next = { ...state, journal, timer, padding: action.isLarge ? PADDING : "" };
-  return [action.deletes ? undefined : next, resultOf(action, self.key, journal)];
+  return [action.deletes ? DELETE_STATE : next, resultOf(action, self.key, journal)];
 }
 
 function reducerOf(name: string, more = {}) {
@@ -99,7 +117,7 @@ function reducerOf(name: string, more = {}) {
     timer: {
       dueMs: ({ timer }) => (timer?.onDate === false ? timer.dueMs : Infinity),
       dueDateMs: ({ timer }) => (timer?.onDate === true ? timer.dueMs : Infinity),
-      fire: (state, at, room) => reduce({ ...state, timer: null }, state.timer.action, at, room)[0],
+      fire: (state, at, room) => reduce({ ...state, timer: null }, state.timer.action, at, room)?.[0],
     },
     ...more,
   });

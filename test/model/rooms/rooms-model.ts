@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { listEffects } from "@quorate/cluster";
 import { jobQueue } from "@quorate/sdk";
 import type { Caller, Run } from "../harness/run.ts";
-import { type Action, hasSessions, ON_PURPOSE, QUEUE, splitAddress } from "./code.ts";
+import { type Action, hasSessions, MISTAKE_WORDS, ON_PURPOSE, QUEUE, splitAddress } from "./code.ts";
 import { type Call, DATE_SLACK_MS, Past } from "./past.ts";
 import { hasState, isStored, journalAfter, type Look, Sightings } from "./sightings.ts";
 import { Watchers } from "./watchers.ts";
@@ -232,6 +232,7 @@ export class RoomsModel {
       const explains = (fails) =>
         error.code === (fails === "refuse" || fails === "grow" ? "REFUSED" : "MACHINE_FAULT") &&
         (fails === "unencodable" ||
+          (fails === "throw" && MISTAKE_WORDS.test(error.message)) ||
           this.run.hasLostCause(error) ||
           error.message.includes(fails === "grow" ? "roomBytesMax" : ON_PURPOSE));
       if (!failures.some(explains)) throw error;

@@ -108,12 +108,20 @@ test("the Date constructor is replaced only for the code of a run, where a store
   assert.ok(isReal(), "after a run");
 });
 
-test("real I/O fails with its line, and so does a clock in a machine", async () => {
+test("real I/O fails with its line", async () => {
   const starting = await runAlone(async () => void execFileSync(process.execPath, ["-v"]));
   assert.match(starting.failure.witness, /starts a real process or thread at \S+\.test\.ts(?:\.mjs)?:\d+/u);
-  const clock = fromReducer({ name: "clock", version: 1, initial: 0, apply: () => [Date.now(), null] });
-  const { failure } = await runAlone((q) => q.machine(clock).call(1), { machines: [clock] });
-  assert.match(failure.text, /^X3 .*Date\.now was called/u);
+});
+
+test("a reducer reads the time of the leader, as on a real node", async () => {
+  const apply = (_state, _command, at) => [Date.now(), [new Date().getTime(), performance.now() - at.logTimeMs]];
+  const clock = fromReducer({ name: "clock", version: 1, initial: 0, apply });
+  const client = async (q) => {
+    const [dateMs, aheadOfLogMs] = await q.machine(clock).call(1);
+    assert.deepEqual([dateMs, aheadOfLogMs], [await q.machine(clock).read(), 0]);
+    assert.ok(Math.abs(dateMs - Date.now()) < 60_000);
+  };
+  assert.equal((await runAlone(client, { machines: [clock] })).failure?.text, undefined);
 });
 
 test("a script causes each fault, and the summary says what was met and what was not", async () => {

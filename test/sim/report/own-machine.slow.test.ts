@@ -98,7 +98,7 @@ test("a machine that draws a random number is told what to use instead", async (
     deposit,
   );
   assert.equal(failure.invariant, "X3");
-  assert.match(failure.witness, /bank \{to: "ben", amount: 1\}.*Math\.random was called inside a simulated run/u);
+  assert.match(failure.witness, /bank \{to: "ben", amount: 1\}.*used Math\.random\(\).*pass it in the command/u);
 });
 
 type JobCommand = { readonly add: string } | "take";

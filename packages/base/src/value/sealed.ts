@@ -19,7 +19,8 @@ class Given {
  * several times as long, and keeps its table after the objects are gone.
  */
 class Facts extends Given {
-  readonly #packed: number;
+  /** Few objects get an attachment, so it takes no field of its own. */
+  #packed: number | Attachment;
 
   constructor(object: object, packed: number) {
     super(object);
@@ -28,8 +29,34 @@ class Facts extends Given {
 
   /** Returns 0 if `object` is not sealed. */
   static of(object: object): number {
-    return #packed in object ? object.#packed : 0;
+    if (!(#packed in object)) return 0;
+    const packed = object.#packed;
+    return typeof packed === "number" ? packed : packed.facts;
   }
+
+  static attachmentOf(object: object): Attachment | null {
+    return #packed in object && typeof object.#packed !== "number" ? object.#packed : null;
+  }
+
+  static attach(sealed: object, attachment: Attachment): void {
+    attachment.facts = Facts.of(sealed);
+    (sealed as Facts).#packed = attachment;
+  }
+}
+
+/** What a sealed object keeps for `viewOf`. */
+export interface Attachment {
+  readonly view: object;
+  /** `attach` sets it. */
+  facts: number;
+}
+
+export function attachmentOf(object: object): Attachment | null {
+  return Facts.attachmentOf(object);
+}
+
+export function attach(sealed: object, attachment: Attachment): void {
+  Facts.attach(sealed, attachment);
 }
 
 export const HAS_BYTES = 128;

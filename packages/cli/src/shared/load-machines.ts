@@ -8,6 +8,7 @@ import { Option } from "commander";
 import { QuorateError } from "@quorate/base";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
+import { guardSources } from "@quorate/server/guard-sources";
 import { parsePath, splitList, wholeNumber } from "./options.ts";
 
 /** Returns the option `--machine <file>`, which may be given several times. */
@@ -41,6 +42,7 @@ export function groupsOption(): Option {
  * @throws QuorateError `BAD_OPTION` if a file cannot be imported or exports no state machine.
  */
 export async function loadMachines(files: readonly string[]): Promise<readonly MachineDefinition<Shape>[]> {
+  guardSources();
   const loaded = await Promise.all(files.map(importMachines));
   return loaded.flat();
 }

@@ -16,7 +16,7 @@
  * - No room is stored in a newer version than the one in force.
  * - A room is stored only once it is imported, or a command has changed its initial state.
  */
-import { cbor, checkBytes, checkList, checkTuple, sameBytes } from "@quorate/base";
+import { cbor, checkBytes, checkList, checkTuple, sameBytes, guards } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import {
   allKnown,
@@ -486,8 +486,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const known = decoded === null ? undefined : this.#conversions.get(decoded);
     if (known?.version === version && known.logVersion === logVersion && Object.is(known.from, content.state))
       return known.result;
+    const { clockReads } = guards;
     const result = this.#upgradeState(content, content.version, version);
-    if (decoded !== null) this.#conversions.set(decoded, { from: content.state, version, logVersion, result });
+    // A result that may contain the time is valid only for the present entry. Other replicas convert the room later.
+    if (decoded !== null && clockReads === guards.clockReads)
+      this.#conversions.set(decoded, { from: content.state, version, logVersion, result });
     return result;
   }
 

@@ -78,7 +78,7 @@ function checkKey(value: unknown): string {
 /**
  * Makes many small state machines out of one: each key, such as the name of a chat room or the id
  * of a game, has a state of its own. You need not create a key. It begins with the initial state,
- * and takes memory only once a command has changed that state. To remove a key, return `undefined`
+ * and takes memory only once a command has changed that state. To remove a key, return `DELETE_STATE`
  * from `apply` as the next state.
  *
  * Everything that `fromReducer` offers works for each key: results, queries, watches, timers and

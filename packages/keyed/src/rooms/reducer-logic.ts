@@ -7,6 +7,7 @@ export class ReducerLogic<State, Command, Result, Query, Answer>
   extends TimedReducer<State, Command, Result, Query, Answer>
   implements RoomLogic<State, Command, Result, Query, Answer>
 {
+  protected override readonly isRoom: boolean = true;
   readonly timers: RoomTimers<State> = this;
   readonly retryMs: number = Infinity;
   readonly code: DeployedCode<State> | null = null;

@@ -202,7 +202,7 @@ class RangesMachine implements SystemMachine<RangesShape> {
     const active = machines.find(machineNameOf(part.address));
     if (active === undefined || active.shardable === null) return false;
     try {
-      const decoded = decodeCommand(active, part.command, machines.logVersion);
+      const decoded = decodeCommand(active, part.command, machines);
       if ("reason" in decoded) return false;
       return active.machine[question]?.(decoded.command, { ...at, session: 0, version: active.version }) ?? ifUnknown;
     } catch {

@@ -102,7 +102,9 @@ export function createReplicaParts(
   });
   const watches = new Watches(group, limits, callbacks, store);
   const audits = createAudits(context, view, applier, () => parts);
-  const batcher = new Batcher(limits, context.clock, audits.plan);
+  const batcher = new Batcher(limits, context.clock, audits.plan, () =>
+    applier.composite.needsDates === true ? Math.max(0, Math.floor(context.clock.wallMs())) : undefined,
+  );
   const reads = createReads(context, view, applier, () => parts);
   const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);
@@ -176,6 +178,7 @@ function createStateKeepers(
     agreement,
     dispatcher,
     membershipHistory,
+    mayApply: (slot) => replayCheck?.mayApply(slot) !== false,
     onFailure: (failure) => repair.callFailed(failure),
     onSkipped: (slot) => repair.skipped(slot),
     onJoined: (slot) => checkpoints.request(slot, "join"),

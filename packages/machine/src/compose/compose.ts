@@ -30,6 +30,7 @@ import {
 import { Step } from "../step/step.ts";
 import { activate, notifyOfLoss } from "./activations.ts";
 import { compositeImage, compositeRestore, createFaultReportingImage, type LogPosition } from "./composite-image.ts";
+import { rulesOf } from "../contract/log-rules.ts";
 import type { Composite, FrozenMachine, MachineHistory, SupportedMachine } from "../contract/composite.ts";
 import { checkDefinitions } from "./definitions.ts";
 import { OldLog } from "./old-logs/log.ts";
@@ -113,6 +114,8 @@ class ComposedMachine implements Composite {
   commandRevision = 0;
   readonly limits: Readonly<Record<string, number>>;
   readonly #definitions: readonly MachineDefinition<Shape>[];
+  /** Whether the application has any. Those of Quorate read no clock. */
+  readonly #hasReducers: boolean;
   readonly #settings: ComposeSettings;
   readonly #table: SessionTable;
   readonly #activeMachines: ActiveMachines;
@@ -129,6 +132,7 @@ class ComposedMachine implements Composite {
     position: LogPosition,
   ) {
     this.#definitions = definitions;
+    this.#hasReducers = definitions.some((each) => "reducer" in each && !each.name.startsWith("quorate."));
     this.#settings = settings;
     this.#step = new Step(this, machines, settings);
     this.#table = machines.table;
@@ -159,6 +163,10 @@ class ComposedMachine implements Composite {
     return this.#activeMachines.supported;
   }
 
+  get needsDates(): boolean {
+    return this.#hasReducers && rulesOf(this.versions.get(SESSION_MACHINE) ?? 0).guardsReducers;
+  }
+
   get timeline(): number {
     return this.#activeMachines.timeline;
   }
@@ -172,7 +180,7 @@ class ComposedMachine implements Composite {
   }
 
   step(batch: Uint8Array, reply: OnReply, place: BatchPlace = NOWHERE): void {
-    const { logTimeMs, commands, activations } = decodeBatch(batch);
+    const { logTimeMs, dateMs, commands, activations } = decodeBatch(batch);
     this.logTimeMs = nextLogTimeMs(this.logTimeMs, logTimeMs);
     if (activations.length === 0 && this.versions.size === 0) {
       this.#oldLog ??= this.#createOldLog(this.#table);
@@ -182,7 +190,10 @@ class ComposedMachine implements Composite {
     this.#oldLog = null;
     const revisionBefore = this.revision;
     this.#step.calls.beginBatch(place);
-    const { replay } = this.#activeMachines;
+    const { replay, entryTime, date } = this.#activeMachines;
+    entryTime.logTimeMs = this.logTimeMs;
+    // The few batches that no leader has dated, such as that of a failover, need a value that all replicas know.
+    entryTime.dateMs = dateMs ?? date?.nowMs ?? Math.floor(this.logTimeMs);
     replay.isInherited = place.isInherited === true;
     try {
       for (const activation of remaining) activate(this.#step, activation);
@@ -247,7 +258,7 @@ class ComposedMachine implements Composite {
       return !isKnownCall(active, command, this.logTimeMs) && !this.freesSpace(request, machine, command);
     if (active === undefined || active.definition.ignoresFullMemory === true) return false;
     try {
-      const decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
+      const decoded = decodeCommand(active, command, this.#activeMachines);
       if ("reason" in decoded) return false;
       const at = { ...this.#step.at(active, request.session), revision: this.revision + 1 };
       return traceTrial(active, () => active.machine.needsMemory?.(decoded.command, at)) ?? true;
@@ -276,7 +287,7 @@ class ComposedMachine implements Composite {
     const active = this.#activeMachines.find(machineNameOf(machine));
     if (active?.machine[question] === undefined) return false;
     try {
-      const decoded = decodeCommand(active, plainCommandOf(machine, command), this.#activeMachines.logVersion);
+      const decoded = decodeCommand(active, plainCommandOf(machine, command), this.#activeMachines);
       const at = { ...this.#step.at(active, request.session), revision: this.revision + 1 };
       return (
         !("reason" in decoded) && traceTrial(active, () => active.machine[question]?.(decoded.command, at)) === true

@@ -36,6 +36,8 @@ export interface Batch {
    * later time, replicas apply this batch at that later time (`nextLogTimeMs`).
    */
   readonly logTimeMs: number;
+  /** What the leader's clock showed, in milliseconds since 1970; absent if no reducer of the log can ask for it. */
+  readonly dateMs?: number;
   /** The commands in order. Each `command` is a view into the decoded bytes. */
   readonly commands: readonly BatchCommand[];
   /** Versions that come into force before the commands of this batch. Usually empty. */
@@ -54,7 +56,7 @@ export function noteActivation(note: Uint8Array): Activation {
 
 /** Returns the note in a batch (see `noteActivation`); null if it has none. */
 export function findNote(batch: Uint8Array): Uint8Array | null {
-  return batch[0] === FORMAT_ACTIVATING ? (decodeAll(batch).activations.find(isNote)?.image ?? null) : null;
+  return isActivating(batch[0]!) ? (decodeAll(batch).activations.find(isNote)?.image ?? null) : null;
 }
 
 function isNote({ machine, image }: Activation): boolean {
@@ -68,6 +70,8 @@ export const MACHINE_ADDRESS_LENGTH_MAX = 64;
 const FORMAT = 1;
 /** The first byte of a batch that activates versions. */
 const FORMAT_ACTIVATING = 2;
+/** A batch with a date adds this to its format. */
+const DATED = 2;
 const NO_ACTIVATIONS: readonly Activation[] = [];
 /** Length of the format byte and the log time, in bytes. */
 const HEAD_BYTES = 9;
@@ -95,10 +99,11 @@ const logTimeView = /* @__PURE__ */ new DataView(logTimeBuffer);
  *
  * The layout is little-endian. A varint is LEB128 in its shortest form, at most 2^53 − 1.
  *
- * - format (u8): 2 if the batch activates versions, otherwise 1
+ * - format (u8): 2 if the batch activates versions, otherwise 1; with a date, 4 or 3
  * - log time in milliseconds (f64)
+ * - only in formats 3 and 4: the date in milliseconds since 1970 (varint)
  * - count of names (varint); for each name: its length in bytes (varint), and the name in UTF-8
- * - only in format 2: count of activations (varint); for each activation: index of the machine's
+ * - only in formats 2 and 4: count of activations (varint); for each activation: index of the machine's
  *   name, version, length of the image (varints), and the image
  * - count of commands (varint); for each command: session, request number, releasedTo, index of the
  *   machine's name, length of the command (varints), and the command
@@ -106,6 +111,7 @@ const logTimeView = /* @__PURE__ */ new DataView(logTimeBuffer);
  *
  * @param logTimeMs - finite, 0 or more.
  * @param activations - by default none.
+ * @param dateMs - only for a log with the rule `guardsReducers`.
  * @throws QuorateError `BAD_COMMAND` if `logTimeMs` is out of range, if another number is not a
  * safe integer of 0 or more, or if a name is longer than `MACHINE_ADDRESS_LENGTH_MAX`.
  */
@@ -113,11 +119,13 @@ export function encodeBatch(
   logTimeMs: number,
   commands: readonly BatchCommand[],
   activations: readonly Activation[] = NO_ACTIVATIONS,
+  dateMs?: number,
 ): Uint8Array {
   if (!(logTimeMs >= 0 && logTimeMs < Infinity))
     throw unencodable(`log time ${logTimeMs} is not a finite number of 0 or more`);
   const table = new NameTable();
   let bytesTotal = HEAD_BYTES + CHECKSUM_BYTES + varintLength(commands.length);
+  if (dateMs !== undefined) bytesTotal += varintLength(dateMs);
   if (activations.length > 0) bytesTotal += varintLength(activations.length);
   for (const { machine, version, image } of activations) {
     bytesTotal += varintLength(table.add(machine)) + varintLength(version) + varintLength(image.length) + image.length;
@@ -134,10 +142,10 @@ export function encodeBatch(
   bytesTotal += table.bytesTotal();
 
   const out = new Uint8Array(bytesTotal);
-  out[0] = activations.length > 0 ? FORMAT_ACTIVATING : FORMAT;
+  out[0] = (activations.length > 0 ? FORMAT_ACTIVATING : FORMAT) + (dateMs === undefined ? 0 : DATED);
   logTimeView.setFloat64(0, logTimeMs, true);
   for (let index = 0; index < 8; index++) out[1 + index] = logTimeBytes[index]!;
-  let position = table.write(out, HEAD_BYTES);
+  let position = table.write(out, dateMs === undefined ? HEAD_BYTES : writeVarint(out, HEAD_BYTES, dateMs));
   if (activations.length > 0) position = writeVarint(out, position, activations.length);
   for (const { machine, version, image } of activations) {
     position = writeVarint(out, position, table.add(machine));
@@ -178,7 +186,9 @@ function decodeAll(bytes: Uint8Array): Batch {
   const checksumPosition = bytes.length - CHECKSUM_BYTES;
   if (checksumPosition < HEAD_BYTES + 2) throw corrupt(`${bytes.length} bytes are too few`);
   if (!isFormat(bytes[0]!))
-    throw corrupt(`format ${bytes[0]} is unknown, this program reads formats ${FORMAT} and ${FORMAT_ACTIVATING}`);
+    throw corrupt(
+      `format ${bytes[0]} is unknown, this program reads formats ${FORMAT} to ${FORMAT_ACTIVATING + DATED}`,
+    );
   const checksum = xxh32(bytes, 0, checksumPosition);
   for (let index = 0; index < CHECKSUM_BYTES; index++) {
     if (bytes[checksumPosition + index] !== ((checksum >>> (8 * index)) & 0xff))
@@ -188,10 +198,11 @@ function decodeAll(bytes: Uint8Array): Batch {
   if (!(logTimeMs >= 0 && logTimeMs < Infinity)) throw corrupt(`log time ${logTimeMs}`);
 
   const reader = new BatchReader(plainBytes(bytes), HEAD_BYTES, checksumPosition);
+  const dateMs = bytes[0]! > FORMAT_ACTIVATING ? reader.readVarint() : undefined;
   const nameCount = reader.readCount(NAME_BYTES_MIN);
   const machines: string[] = [];
   for (let index = 0; index < nameCount; index++) machines.push(reader.readName());
-  const activations = bytes[0] === FORMAT_ACTIVATING ? readActivations(reader, machines) : NO_ACTIVATIONS;
+  const activations = isActivating(bytes[0]!) ? readActivations(reader, machines) : NO_ACTIVATIONS;
   const commandCount = reader.readCount(COMMAND_BYTES_MIN);
   const commands: BatchCommand[] = [];
   for (let index = 0; index < commandCount; index++) {
@@ -204,7 +215,7 @@ function decodeAll(bytes: Uint8Array): Batch {
   }
   if (reader.position !== checksumPosition)
     throw corrupt(`${checksumPosition - reader.position} bytes follow the last command`);
-  return { logTimeMs, commands, activations };
+  return dateMs === undefined ? { logTimeMs, commands, activations } : { logTimeMs, dateMs, commands, activations };
 }
 
 function readActivations(reader: BatchReader, machines: readonly string[]): readonly Activation[] {
@@ -219,7 +230,11 @@ function readActivations(reader: BatchReader, machines: readonly string[]): read
 }
 
 function isFormat(byte: number): boolean {
-  return byte === FORMAT || byte === FORMAT_ACTIVATING;
+  return byte >= FORMAT && byte <= FORMAT_ACTIVATING + DATED;
+}
+
+function isActivating(format: number): boolean {
+  return format === FORMAT_ACTIVATING || format === FORMAT_ACTIVATING + DATED;
 }
 
 /**

@@ -118,6 +118,8 @@ export interface Composite {
    * @param all - whether to include the sessions, and the machines that are not `auditedOften`.
    */
   freezeMachines?(all: boolean): readonly FrozenMachine[];
+  /** Whether the leader must give each batch a date (see `Batch.dateMs`). */
+  readonly needsDates?: boolean;
   /** Rises whenever the state of a machine in `ComposeOptions.auditedOften` may have changed. */
   readonly auditedChanges?: number;
   /** The revision of the last command that such a machine has run in this process, whatever the outcome; 0 if none. */

@@ -2,7 +2,7 @@
  * What a log and Quorate's own machines offer each other beyond the public contract. Each addition is optional, so a
  * user's machine or context has these types too.
  */
-import type { QuorateError } from "@quorate/base";
+import type { EntryTime, QuorateError } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
 import type { Shape } from "./shape.ts";
 import type { Access, OwnedRanges } from "./shardable.ts";
@@ -41,6 +41,8 @@ export interface LogServices {
   readonly outbox?: EffectOutbox | null;
   readonly ranges?: (OwnedRanges & Partial<LogRanges>) | null;
   readonly replay?: Replay;
+  /** What the clocks show within a reducer: the time of the present batch, or else of the last. */
+  readonly entryTime?: EntryTime;
 }
 
 /** What the machines know and say about the batch that is being applied. */

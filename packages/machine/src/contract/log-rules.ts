@@ -83,6 +83,14 @@ const LOG_RULES = {
   takesIdempotencyKeys: { since: 11 },
   /** Keyspaces refuse a record with more than `VALUES_MAX` values, before they decode it. */
   limitsRecordValues: { since: 11 },
+  /** Batches have the leader's date. The functions of a reducer get it from the clock, and fail if they draw a random number. */
+  guardsReducers: { since: 11 },
+  /** Every change of a reducer's state throws, also in a large state and outside of strict mode. */
+  showsStatesByViews: { since: 11 },
+  /** A function of a reducer that returns no state fails. Only `apply` of a room may delete by `[undefined, result]`. */
+  refusesMissingStates: { since: 11 },
+  /** A replica does not replay steps of the application's machines that another major version of Node.js has run (rule 29). */
+  replaysUnderSameNodeJs: { since: 11 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

@@ -1,5 +1,6 @@
 import type { Check, LiteralHint, Uninferred } from "@quorate/base";
 import type { At, MachineDefinition } from "../contract/state-machine.ts";
+import type { DELETE_STATE } from "./delete-state.ts";
 
 /**
  * The message types of a machine made by `fromReducer`. Without a `query` function, its only query
@@ -76,8 +77,8 @@ export interface RoomJobOptions {
  * arrays, plain objects, `Map`, `Set`, `Date` and so on. They may also hold a `PersistentMap`. If `apply` returns anything else, the
  * command fails with `MACHINE_FAULT` and changes nothing.
  *
- * A function that changes the state in place fails, and the state stays as it was. To notice this,
- * each call copies the typed arrays of the state, and outside of strict mode the whole state.
+ * A function that changes the state in place fails, and the state stays as it was. So does one that draws
+ * a random number, or returns no state. The clock shows the same time on all replicas.
  *
  * @typeParam Timer - `ReducerDateTimer<State>` for a timer without `dueMs`.
  * @typeParam Next - what the functions may return as the next state.
@@ -92,8 +93,8 @@ export type ReducerDefinition<
   Next = State,
 > = ReducerFunctions<State, Command, Result, Query, Answer, Timer, Next> & ReducerVersions<Command>;
 
-/** What the functions of `fromReducer` may return as the next state. `undefined` deletes a room. */
-export type NextState<State> = State | undefined | LiteralHint<State>;
+/** What the functions of `fromReducer` may return as the next state. `DELETE_STATE` deletes a room, and so does `undefined` from `apply`. */
+export type NextState<State> = State | typeof DELETE_STATE | undefined | LiteralHint<State>;
 
 /** A definition with either kind of timer. */
 export type AnyReducerDefinition<State, Command, Result, Query, Answer> = ReducerDefinition<

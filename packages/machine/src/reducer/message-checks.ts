@@ -1,4 +1,4 @@
-import { type Check, checkNull, ignoreRejection } from "@quorate/base";
+import { type Check, checkNull, guards, ignoreRejection, mistakeOfReducer } from "@quorate/base";
 import type { ReducerFunctions } from "./definition.ts";
 import type { ChecksQueries } from "./named-handlers.ts";
 
@@ -9,7 +9,14 @@ import type { ChecksQueries } from "./named-handlers.ts";
 export function createCommandCheck<State, Command, Result, Query, Answer>({
   checkCommand,
 }: ReducerFunctions<State, Command, Result, Query, Answer>): Check<Command> {
-  return checkCommand === undefined ? (value) => value as Command : (value) => ignoreRejection(checkCommand(value));
+  if (checkCommand === undefined) return (value) => value as Command;
+  return (value) => {
+    const command = ignoreRejection(checkCommand(value));
+    // `apply` could store the missing command as the state. Only the logs that refuse this guard their calls.
+    if (command === undefined && value !== undefined && guards.time !== null)
+      throw mistakeOfReducer(`"checkCommand" returned nothing. Return the command that it has accepted.`);
+    return command;
+  };
 }
 
 /**

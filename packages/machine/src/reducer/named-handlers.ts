@@ -4,12 +4,13 @@
  * A named message is the pair `[name, argument]`. Any other message goes to the reducer's own `apply` or `query`.
  * Schemas run where `checkCommand` does: the log stores none of their words, which differ between versions of a library.
  */
-import { QuorateError, requireSynchronous, type Schema, validate } from "@quorate/base";
+import { mistakeOfReducer, QuorateError, requireSynchronous, type Schema, validate } from "@quorate/base";
 import { refusalTextOf } from "../contract/refusal-text.ts";
 import { describeRefusal } from "../contract/refuse.ts";
 import type { At, Shape } from "../contract/shape.ts";
 import type { MachineDefinition } from "../contract/state-machine.ts";
 import type { ReducerDefinition, Room, RoomView } from "./definition.ts";
+import { missingState } from "./delete-state.ts";
 
 export type AnyReducer = ReducerDefinition<unknown, unknown, unknown, unknown, unknown>;
 type CommandHandler = (state: unknown, argument: unknown, at: At, room: Room) => readonly [unknown, unknown];
@@ -51,8 +52,10 @@ function joinCommands(given: GivenReducer): Pick<GivenReducer, "apply" | "checkC
       if (handler === undefined) return given.apply!(state, command, at, room);
       const [name, argument] = command as Pair;
       const returned = requireSynchronous(name, handler(state, argument, at, room));
-      if (Array.isArray(returned) && returned.length === 2) return returned;
-      throw new TypeError(`The command "${name}" must return an array of the next state and the result.`);
+      if (!Array.isArray(returned) || returned.length !== 2)
+        throw mistakeOfReducer(`The command "${name}" must return an array of the next state and the result.`);
+      if (returned[0] === undefined && state !== undefined) throw missingState(name);
+      return returned;
     },
     checkCommand(command) {
       if (handlers.find(command) !== undefined) return handlers.check(command as Pair);

@@ -1,4 +1,14 @@
-import { hasMaps, ignoreRejection, ignoreRejectionsIn, Knob, requireSynchronous, VALUE_WEIGHT } from "@quorate/base";
+import {
+  type EntryTime,
+  guardCall,
+  hasMaps,
+  ignoreRejection,
+  ignoreRejectionsIn,
+  Knob,
+  mistakeOfReducer,
+  requireSynchronous,
+  VALUE_WEIGHT,
+} from "@quorate/base";
 import type { Effect, LogServices } from "../contract/extensions.ts";
 import { rulesOf } from "../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, isDate } from "../date/due-dates.ts";
@@ -11,6 +21,7 @@ import { hasDequeued, weighBesideMaps } from "../state/map-queues.ts";
 import { type Guard, SEALED_STATES, sealedForm } from "../state/state-rules.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { AnyReducerDefinition, RoomFunctions } from "./definition.ts";
+import { DELETE_STATE, missingState } from "./delete-state.ts";
 import { CallRoom } from "./room.ts";
 import { withOldArguments } from "./old-logs/room-passing.ts";
 
@@ -31,6 +42,8 @@ const STALLED_FIRINGS_MIN = 1_000;
  * After so many firings, a timer that has taken entries out of a map continues in the next clock step.
  */
 const MAP_FIRINGS_MAX = /* @__PURE__ */ new Knob("maps.firingsMax", 2_000);
+/** For a machine that is not part of a log yet. */
+const NO_TIME: EntryTime = { dateMs: 0, logTimeMs: 0 };
 
 /**
  * Runs the functions of a reducer for one log. A state that cannot be encoded is refused immediately:
@@ -41,18 +54,37 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   readonly #room: CallRoom;
   /** Made at the first call under an old log version, because that reads the source of the functions. */
   #oldFunctions: RoomFunctions<State, Command, Result, Query, Answer> | null = null;
-  /** The guard for the functions that return a state. Others cannot lose a change. */
-  readonly #stepGuard: Guard;
+  /** `#stepGuard` in a log without `showsStatesByViews`. */
+  readonly #oldGuard: Guard;
+  /** Whether `apply` may delete by `[undefined, result]`. */
+  protected readonly isRoom: boolean = false;
 
   constructor(
     definition: AnyReducerDefinition<State, Command, Result, Query, Answer>,
     log: Pick<MachineContext, "logVersion"> & LogServices,
-    stepGuard: Guard = isSloppy(definition) ? "all" : "small",
+    oldGuard: Guard = isSloppy(definition) ? "all" : "small",
   ) {
     super(log);
     this.#definition = definition;
     this.#room = new CallRoom(definition, log);
-    this.#stepGuard = stepGuard;
+    this.#oldGuard = oldGuard;
+  }
+
+  /** The guard for the functions that return a state. Others cannot lose a change. */
+  get #stepGuard(): Guard {
+    return rulesOf(this.log.logVersion).showsStatesByViews ? "views" : this.#oldGuard;
+  }
+
+  /** Calls a function of the definition whose outcome all replicas must share. */
+  #call<T>(name: string, run: () => T): T {
+    return rulesOf(this.log.logVersion).guardsReducers ? guardCall(name, this.log.entryTime ?? NO_TIME, run) : run();
+  }
+
+  /** Returns the state that the function `name` means by `next`; undefined for a deletion. */
+  #readNext(name: string, state: State, next: State): State {
+    if (next === DELETE_STATE) return undefined as State;
+    if (next !== undefined || state === undefined || !rulesOf(this.log.logVersion).refusesMissingStates) return next;
+    throw missingState(name);
   }
 
   get #functions(): RoomFunctions<State, Command, Result, Query, Answer> {
@@ -101,12 +133,16 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
     const rules = this.rules;
     if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
     const loan = rules.lend(state, this.#stepGuard);
-    const returned = this.#functions.apply(loan.state, command, copyAt(at), this.#room.begin(key, true, at.version));
+    const returned = this.#call("apply", () =>
+      this.#functions.apply(loan.state, command, copyAt(at), this.#room.begin(key, true, at.version)),
+    );
     try {
       loan.check("apply", returned);
       if (rules === SEALED_STATES && !Array.isArray(returned))
-        throw new TypeError(`"apply" must return an array of the next state and the result.`);
-      const [next, result] = returned;
+        throw mistakeOfReducer(`"apply" must return an array of the next state and the result.`);
+      const [given, result] = returned;
+      const deletesRoom = given === undefined && this.isRoom && returned.length > 1;
+      const next = deletesRoom ? given : this.#readNext("apply", state, given);
       const timed = this.#withEffects(this.timed(loan.keep(next), at.version));
       if (timed.effects !== undefined && this.log.outbox!.isFull(timed.effects, false)) refuseForNow(BACKLOG_FULL);
       return [timed, result];
@@ -173,9 +209,13 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   upgrade(state: State, version: number): TimedState<State> {
     if (this.#definition.upgrade === undefined) return this.timed(state, version);
     // If `upgrade` throws, all replicas stop. So it gets a copy, which it may change.
-    const next = this.#definition.upgrade(this.rules.thaw(state, this.#stepGuard), version);
+    const copy = this.rules.thaw(state, this.#stepGuard);
+    const next = this.#call("upgrade", () => this.#definition.upgrade!(copy, version));
     try {
-      return this.timed(this.rules.keep(requireSynchronous("upgrade", next)), version);
+      return this.timed(
+        this.rules.keep(this.#readNext("upgrade", state, requireSynchronous("upgrade", next))),
+        version,
+      );
     } catch (error) {
       ignoreRejectionsIn(next);
       throw error;
@@ -225,9 +265,9 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
 
   #step(name: string, state: State, { version }: At, call: (lent: State) => State): TimedState<State> {
     const loan = this.rules.lend(state, this.#stepGuard);
-    const next = call(loan.state);
+    const next = this.#call(name, () => call(loan.state));
     try {
-      return this.timed(loan.keep(loan.check(name, next)), version);
+      return this.timed(loan.keep(this.#readNext(name, state, loan.check(name, next))), version);
     } catch (error) {
       ignoreRejectionsIn(next);
       throw error;
@@ -235,8 +275,13 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   }
 
   timed(state: State, version: number): TimedState<State> {
-    const { name, timer } = this.#definition;
-    if (state === undefined || timer === undefined) return { state, dueMs: Infinity };
+    if (state === undefined || this.#definition.timer === undefined) return { state, dueMs: Infinity };
+    return this.#call("dueMs", () => this.#askTimer(state, version));
+  }
+
+  #askTimer(state: State, version: number): TimedState<State> {
+    const { name } = this.#definition;
+    const timer = this.#definition.timer!;
     const loan = this.rules.lend(state, "bytes");
     if (timer.dueDateMs !== undefined) {
       const dateMs = loan.check("dueDateMs", ignoreRejection(timer.dueDateMs(loan.state, { version }))) ?? Infinity;

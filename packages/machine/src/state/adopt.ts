@@ -8,6 +8,7 @@ import {
   isSealed,
   keyOfPart,
   levelsOf,
+  originalOf,
   partsOf,
   seal,
   sealMap,
@@ -23,11 +24,12 @@ import { ObjectMap } from "./object-map.ts";
  * kept, and all others are copied. Two references to one object stay references to one object.
  *
  * @param replacements - the sealed objects to use in place of others. The copies are added to it.
+ * @param hasViews - whether `value` may contain views of sealed objects.
  * @throws TypeError with the path to the part that cannot be encoded.
  */
-export function adopt<T>(value: T, replacements?: ObjectMap<object | null>): T {
+export function adopt<T>(value: T, replacements?: ObjectMap<object | null>, hasViews: boolean = false): T {
   if (isObject(value) && isSealed(value) && levelsOf(value) <= VALUE_DEPTH_MAX) return value;
-  if (isObject(value)) return new Adoption(replacements ?? new ObjectMap()).visit(value) as T;
+  if (isObject(value)) return new Adoption(replacements ?? new ObjectMap(), hasViews).visit(value) as T;
   const flaw = flawOfPrimitive(value);
   if (flaw !== null) throw cannotEncode([], flaw);
   return value;
@@ -39,8 +41,10 @@ class Adoption {
   /** The objects that are being visited, and the index of the current part of each. */
   readonly #parents: object[] = [];
   readonly #indexes: number[] = [];
+  readonly #hasViews: boolean;
 
-  constructor(replacements: ObjectMap<object | null>) {
+  constructor(replacements: ObjectMap<object | null>, hasViews: boolean) {
+    this.#hasViews = hasViews;
     this.#replacements = replacements;
   }
 
@@ -48,7 +52,8 @@ class Adoption {
     let sealed: object | null | undefined = object;
     let levels = levelsOf(object);
     if (levels === 0) {
-      sealed = this.#replacements.get(object);
+      const shown = this.#hasViews ? originalOf(object) : undefined;
+      sealed = shown !== undefined && isSealed(shown) ? shown : this.#replacements.get(object);
       if (sealed === null) this.#refuse("a cycle");
       levels = sealed ? levelsOf(sealed) : 1;
     }

@@ -9,12 +9,13 @@ import {
   keyOfPart,
   mapOf,
   partsOf,
+  viewOf,
   withParts,
 } from "@quorate/base";
 import { ObjectMap } from "./object-map.ts";
 
-/** `bytes` copies only the typed arrays and the objects that contain them. */
-export type Copied = "all" | "bytes";
+/** `bytes` copies only the typed arrays and the objects that contain them. `bytes-and-views` also shows the rest by views. */
+export type Copied = "all" | "bytes" | "bytes-and-views";
 
 /** The copy of one object, and what it contained when it was handed out. */
 interface Copy {
@@ -27,7 +28,7 @@ interface Copy {
 /**
  * A copy of a sealed state that a reducer gets in its place, so that a change can be noticed and does
  * no harm. Freezing is not enough: typed arrays cannot be frozen, and outside of strict mode an
- * assignment to a frozen object is ignored in silence. Proxies would break `structuredClone(state)`.
+ * assignment to a frozen object is ignored in silence. For a few objects, a copy is faster than a view.
  */
 export class Decoy<State> {
   readonly state: State;
@@ -56,7 +57,8 @@ export class Decoy<State> {
   }
 
   #copy(value: unknown): unknown {
-    if (!isObject(value) || (this.#copied === "bytes" && !hasBytes(value))) return value;
+    if (!isObject(value)) return value;
+    if (this.#copied !== "all" && !hasBytes(value)) return this.#copied === "bytes" ? value : viewOf(value);
     const known = this.#copies.get(value);
     if (known !== undefined) return known.object;
     const isPlain = Object.getPrototypeOf(value) === Object.prototype;

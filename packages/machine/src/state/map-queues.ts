@@ -1,4 +1,13 @@
-import { contentsOf, hasMaps, isObject, isPersistentMap, type MapContents, partsOf, weightOf } from "@quorate/base";
+import {
+  contentsOf,
+  hasMaps,
+  isObject,
+  isPersistentMap,
+  type MapContents,
+  partsOf,
+  VALUE_WEIGHT,
+  weightOf,
+} from "@quorate/base";
 
 /** Whether a `PersistentMap` has served as a queue between two sealed states: it is smaller, or has lost its first key. */
 export function hasDequeued(before: unknown, after: unknown): boolean {
@@ -16,6 +25,29 @@ export function weighBesideMaps(state: unknown): number {
   if (!hasMaps(state)) return weightOf(state);
   const parts = findHolders(state).flatMap(partsOf);
   return parts.reduce<number>((sum, part) => sum + weightOf(hasMaps(part) ? null : part), 0);
+}
+
+const PARTS_MAX = 32;
+/** The objects with maps and more than `PARTS_MAX` parts. Counting those again would cost each step time. */
+const wideHolders = new WeakSet<object>();
+
+/** Whether a sealed object has few parts, and weighs at most `weightMax` without its maps. */
+export function isLightBesideMaps(object: object, weightMax: number): boolean {
+  return subtractWeight(object, weightMax) >= 0;
+}
+
+function subtractWeight(value: unknown, weight: number): number {
+  if (!hasMaps(value)) return weight - weightOf(value);
+  let left = weight - VALUE_WEIGHT;
+  if (isPersistentMap(value)) return left;
+  if (wideHolders.has(value as object)) return -1;
+  const parts = partsOf(value as object);
+  if (parts.length > PARTS_MAX) {
+    wideHolders.add(value as object);
+    return -1;
+  }
+  for (const part of parts) if ((left = subtractWeight(part, left)) < 0) break;
+  return left;
 }
 
 function findMaps(state: unknown): MapContents[] {

@@ -3,6 +3,7 @@ import {
   hasBytes,
   hasChunks,
   isObject,
+  isPersistentMap,
   isSealed,
   type KnownContainers,
   prepareMap,
@@ -10,11 +11,13 @@ import {
   prepareState,
   requireSynchronous,
   type ReviveMap,
+  viewOf,
   weightOf,
 } from "@quorate/base";
 import { adopt } from "./adopt.ts";
 import { encodeChunked } from "./chunked-codec.ts";
 import { type Copied, Decoy } from "./decoy.ts";
+import { isLightBesideMaps } from "./map-queues.ts";
 import { decodeSealed, encodeSealed } from "./state-codec.ts";
 
 /**
@@ -24,8 +27,11 @@ import { decodeSealed, encodeSealed } from "./state-codec.ts";
  */
 const DECOY_WEIGHT_MAX = 256;
 
-/** How much of a state is copied to notice changes: `small` means all of a small state, else `bytes`. */
-export type Guard = Copied | "small" | "none";
+/**
+ * How much of a state is copied to notice changes. `small` means all of a small state, else `bytes`. `views` notices every
+ * change at any size: it means all of a state that is small beside its maps, else `bytes-and-views`.
+ */
+export type Guard = Exclude<Copied, "bytes-and-views"> | "small" | "views" | "none";
 
 /** A state that a function of a reducer may look at. */
 export interface Loan<State> {
@@ -88,16 +94,27 @@ class SealedLoan<State> implements Loan<State> {
   readonly #original: State;
   readonly #decoy: Decoy<State> | null = null;
   #mapValues: Decoy<object>[] | null = null;
+  readonly #hasViews: boolean = false;
 
   constructor(original: State, guard: Guard) {
     const sealed = sealedForm(original);
-    if (isObject(sealed) && guard !== "none") {
+    let lent = sealed;
+    if (isObject(sealed) && guard === "views") {
+      // The values of maps guard themselves.
+      if (isLightBesideMaps(sealed, DECOY_WEIGHT_MAX)) {
+        if (!isPersistentMap(sealed)) this.#decoy = new Decoy(sealed, "all");
+      } else {
+        this.#hasViews = true;
+        if (hasBytes(sealed)) this.#decoy = new Decoy(sealed, "bytes-and-views");
+        else lent = viewOf(sealed) as State;
+      }
+    } else if (isObject(sealed) && guard !== "none") {
       if (guard === "all") this.#decoy = new Decoy(sealed, "all", (value) => this.#lendMapValue(value));
       else if (guard === "small" && weightOf(sealed) <= DECOY_WEIGHT_MAX) this.#decoy = new Decoy(sealed, "all");
       else if (hasBytes(sealed)) this.#decoy = new Decoy(sealed, "bytes");
     }
     this.#original = original;
-    this.state = this.#decoy?.state ?? sealed;
+    this.state = this.#decoy?.state ?? lent;
   }
 
   check<T>(name: string, returned: T): T {
@@ -107,7 +124,7 @@ class SealedLoan<State> implements Loan<State> {
   }
 
   keep(next: State): State {
-    return isObject(next) && next === this.state ? this.#original : adopt(next, this.#decoy?.originals);
+    return isObject(next) && next === this.state ? this.#original : adopt(next, this.#decoy?.originals, this.#hasViews);
   }
 
   #lendMapValue(value: object): object {

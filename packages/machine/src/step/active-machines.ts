@@ -103,6 +103,7 @@ export class ActiveMachines implements MachineContext, LogServices {
   date: LogDate | null = null;
   outbox: EffectOutbox | null = null;
   readonly replay: Replay = { isInherited: false, refusal: null };
+  readonly entryTime: { dateMs: number; logTimeMs: number } = { dateMs: 0, logTimeMs: 0 };
   /** Set by the log that these machines belong to. */
   position: { readonly revision: number; readonly logTimeMs: number } = { revision: 0, logTimeMs: 0 };
   /** Must be set before the first machine is restored. */

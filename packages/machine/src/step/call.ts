@@ -36,7 +36,7 @@ export function beginCommand(
 ): ReturnType<typeof decodeCommand> | null {
   if (!calls.begin(active.definition.name, "checkCommand", "", request)) return null;
   try {
-    return decodeCommand(active, command, machines.logVersion);
+    return decodeCommand(active, command, machines);
   } catch (cause) {
     throw new CallFailure({ ...calls.current, key: keyOfEncoded(active, command) }, cause);
   }

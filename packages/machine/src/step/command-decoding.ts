@@ -1,6 +1,6 @@
-import { decodeWithMaps, NEEDS_NEWER_LOG, reasonOf } from "@quorate/base";
+import { decodeWithMaps, guardCall, NEEDS_NEWER_LOG, reasonOf } from "@quorate/base";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
-import type { ActiveMachine } from "./active-machines.ts";
+import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
 import { sessionCommands } from "../session/command.ts";
 
 /** A decoded command, and the position of its key; null if it has none. */
@@ -17,10 +17,14 @@ export interface DecodedCommand {
 export function decodeCommand(
   { definition, version }: ActiveMachine,
   command: Uint8Array,
-  logVersion: number,
+  { logVersion, rules, entryTime }: ActiveMachines,
 ): DecodedCommand | { readonly reason: string } {
   try {
-    const decoded = definition.codecs.command.decode(command);
+    const codec = definition.codecs.command;
+    const isGuarded = definition.reducer !== undefined && rules.guardsReducers;
+    const decoded = isGuarded
+      ? guardCall("checkCommand", entryTime, () => codec.decode(command))
+      : codec.decode(command);
     if (version < definition.version && definition.versionFor!(decoded) > version)
       return { reason: `it needs a newer version than ${version}` };
     if (definition.logVersionFor !== undefined && definition.logVersionFor(decoded) > logVersion)

@@ -1,4 +1,4 @@
-import { type Codec, showData } from "@quorate/base";
+import { type Codec, type EntryTime, guardCall, isMistakeOfReducer, showData } from "@quorate/base";
 import type {
   At,
   Effect,
@@ -91,6 +91,15 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     this.machine = definition.create(this);
   }
 
+  get entryTime(): EntryTime {
+    return { dateMs: this.date.nowMs!, logTimeMs: this.logTimeMs };
+  }
+
+  #decode(command: Uint8Array): S["command"] {
+    const decode = (): S["command"] => this.#definition.codecs.command.decode(command);
+    return "reducer" in this.#definition ? guardCall("checkCommand", this.entryTime, decode) : decode();
+  }
+
   holdsLock(): boolean {
     return false;
   }
@@ -131,7 +140,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
   /** Applies an effect, and throws what the machine throws. */
   deliver(bytes: Uint8Array): void {
     const { codecs } = this.#definition;
-    const command = codecs.command.decode(bytes.slice());
+    const command = this.#decode(bytes.slice());
     this.#advanceFor(command);
     this.revision++;
     this.note(() => `effect ${this.#showCommand(bytes)}`);
@@ -140,7 +149,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
 
   passTime({ delayMs, kind, command }: ScriptStep): void {
     this.wait(delayMs);
-    if (kind === "command") this.#advanceFor(this.#definition.codecs.command.decode(command.slice()));
+    if (kind === "command") this.#advanceFor(this.#decode(command.slice()));
   }
 
   wait(delayMs: number): void {
@@ -181,7 +190,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
       () => `session ${session} sends ${this.#showCommand(command)}${result === null ? "" : ` → ${show(result)}`}`,
     );
     result = resultOrThrew(() => {
-      const decoded = codecs.command.decode(source);
+      const decoded = this.#decode(source);
       // Overwrite the encoded command, so that a machine that still uses these bytes fails the
       // test.
       source.fill(0xff);
@@ -309,6 +318,7 @@ export function resultOrThrew(run: () => Observed): Observed {
   try {
     return run();
   } catch (error) {
+    if (isMistakeOfReducer(error)) throw error;
     if (error instanceof TypeError && CHANGED_FROZEN.test(error.message))
       throw new Error(`a function tried to change the state, which is frozen: ${error.message}`, { cause: error });
     return { exact: THREW, decode: () => error };

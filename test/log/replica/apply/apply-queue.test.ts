@@ -56,6 +56,7 @@ function start({
     },
     dispatcher: { durableSlot },
     membershipHistory: { membershipAt: (slot: number) => memberships[slot <= 10 ? 0 : 1] },
+    mayApply: () => true,
     onFailure: calls.of("failed"),
     onSkipped: calls.of("skipped"),
     onJoined: calls.of("joined"),

@@ -38,12 +38,18 @@ function restartAll(cluster: MemoryCluster, own: Partial<ClusterOptions>): void 
   cluster.time.run(5_000);
 }
 
+function stop(cluster: MemoryCluster, ids: readonly number[] = [...cluster.nodes.keys()]): void {
+  let closedCount = 0;
+  for (const id of ids) cluster.node(id).host!.close(() => closedCount++);
+  cluster.time.until("the nodes are closed", () => closedCount === ids.length);
+}
+
 const haltsOf = (cluster: MemoryCluster): (QuorateError | null)[] => cluster.replicas.map((each) => each.state().halt);
 const wordsOf = (cluster: MemoryCluster): string[] => [1, 2, 3].flatMap((id) => cluster.words(id));
 
 for (const { nodeJs, blame } of [
   { nodeJs: "22.1.0", blame: undefined },
-  { nodeJs: "24.2.0", blame: "this node runs Node.js 24.2.0, and ran 22.1.0 at these entries" },
+  { nodeJs: "22.2.0", blame: "this node runs Node.js 22.2.0, and ran 22.1.0 at these entries" },
 ]) {
   test(`a replay with other results halts at each start with Node.js ${nodeJs}, until the old program is back`, () => {
     const cluster = afterOneCommand();
@@ -78,24 +84,97 @@ test("a trusted replica accepts its new results, also at its next start", () => 
 
 test("after a clean stop, another Node.js replays no command", () => {
   const cluster = afterOneCommand();
-  let closedCount = 0;
-  for (const { host } of cluster.nodes.values()) host!.close(() => closedCount++);
-  cluster.time.until("all nodes are closed", () => closedCount === 3);
+  stop(cluster);
   restartAll(cluster, program("24.2.0", 1));
   assert.deepEqual(wordsOf(cluster), ["a0", "a0", "a0"]);
   for (const { problems, warnings } of cluster.nodes.values()) assert.deepEqual([...problems, ...warnings], []);
 });
 
-test("a node warns if another Node.js replays commands whose results it had not recorded yet", () => {
+test("a node warns if another minor version of Node.js replays commands whose results it had not recorded yet", () => {
   const cluster = new MemoryCluster(program("22.1.0", 0));
   cluster.startAll();
   cluster.awaitLeader();
   cluster.time.run(1_500);
   cluster.client().open().appended("a");
-  restartAll(cluster, program("24.2.0", 1));
+  restartAll(cluster, program("22.2.0", 1));
   const warnings = [...cluster.nodes.values()].flatMap((node) => node.warnings);
   assert.ok(warnings.length >= 2, "a majority has the command");
-  for (const what of warnings) assert.match(what, /^group 1 replays commands with Node.js 24.2.0 that ran with 22.1.0/);
+  for (const what of warnings) assert.match(what, /^group 1 replays commands with Node.js 22.2.0 that ran with 22.1.0/);
+});
+
+for (const nodes of [1, 3]) {
+  test(`after a crash, ${nodes} nodes refuse to replay under another major Node.js, until they follow the advice`, () => {
+    const cluster = new MemoryCluster({ nodes, ...program("22.1.0", 0) });
+    cluster.startAll();
+    cluster.awaitLeader();
+    // The crash comes before any results are recorded.
+    cluster.client().open().appended("a");
+    for (let start = 0; start < 2; start++) {
+      restartAll(cluster, program("24.2.0", 1));
+      const halts = haltsOf(cluster).filter((halt) => halt !== null);
+      assert.ok(halts.length > nodes / 2);
+      for (const { message } of halts)
+        assert.match(message, /runs Node.js 24.2.0, .* ran with Node.js 22.1.0.*SIGTERM/);
+    }
+    restartAll(cluster, program("22.1.0", 0));
+    stop(cluster);
+    restartAll(cluster, program("24.2.0", 1));
+    assert.deepEqual(new Set(haltsOf(cluster)), new Set([null]));
+    for (const id of cluster.nodes.keys()) assert.deepEqual(cluster.words(id), ["a0"]);
+  });
+}
+
+test("a crash directly after a clean change of Node.js binds the log to the new version", () => {
+  const cluster = afterOneCommand({ nodes: 1, ...program("22.1.0", 0) });
+  stop(cluster);
+  cluster.kill(1);
+  cluster.start(1, false, program("24.2.0", 1));
+  cluster.awaitLeader();
+  cluster.client().open().appended("b");
+  restartAll(cluster, program("22.1.0", 0));
+  assert.match(haltsOf(cluster)[0]!.message, /ran with Node.js 24.2.0/);
+  restartAll(cluster, program("24.2.0", 1));
+  assert.deepEqual(cluster.words(1), ["a0", "b1"]);
+});
+
+test("if one node is trusted with a replay under another major Node.js, the others take its state", () => {
+  const cluster = afterOneCommand();
+  restartAll(cluster, program("24.2.0", 1));
+  cluster.kill(1);
+  cluster.start(1, false, { ...program("24.2.0", 1), replica: { isTrusted: true } });
+  cluster.time.run(10_000);
+  assert.deepEqual(haltsOf(cluster), [null, null, null]);
+  assert.deepEqual(wordsOf(cluster), ["a1", "a1", "a1"]);
+});
+
+for (const isClean of [true, false]) {
+  test(`nodes that are ${isClean ? "stopped" : "killed"} one by one change their major Node.js`, () => {
+    const audited = (nodeJs: string) => ({ nodeJs, machine: program(nodeJs, 0).machine! });
+    const cluster = afterOneCommand(audited("22.1.0"));
+    for (const id of [1, 2, 3]) {
+      cluster.client().open().appended("b");
+      if (isClean) stop(cluster, [id]);
+      cluster.kill(id);
+      cluster.start(id, false, audited("24.2.0"));
+      cluster.time.run(10_000);
+      assert.deepEqual(haltsOf(cluster), [null, null, null]);
+      const causes = cluster.node(id).problems.map(({ message }) => /ran with Node.js [\d.]+/.exec(message)?.[0]);
+      assert.deepEqual(new Set(causes), new Set(isClean ? [] : ["ran with Node.js 22.1.0"]));
+    }
+    for (const id of [1, 2, 3]) assert.deepEqual(cluster.words(id), ["a0", "b0", "b0", "b0"]);
+  });
+}
+
+test("the clock of a reducer shows the leader's date on every replica, and in a replay", () => {
+  const dated = fromReducer({
+    ...wordsDefinition,
+    apply: (state, _command, { revision }) => [[...state, { word: `${Date.now()}`, revision, owner: 0 }], 0],
+  });
+  const cluster = afterOneCommand({ machine: () => compose([dated]) });
+  const [date] = cluster.words(1);
+  assert.ok(Math.abs(Number(date) - cluster.time.clock(() => true).wallMs()) < 10_000, date);
+  restartAll(cluster, {});
+  assert.deepEqual(wordsOf(cluster), [date, date, date]);
 });
 
 test("a replica that differs names the Node.js of its peers", () => {

@@ -48,6 +48,8 @@ export interface ApplyQueueParts {
   readonly agreement: SkipAgreement;
   readonly dispatcher: OutputDispatcher;
   readonly membershipHistory: MembershipHistory;
+  /** False for a moment after the start. The replica is woken when that ends. */
+  mayApply(slot: number): boolean;
   onFailure(failure: CallFailure): void;
   /** Called after an entry was applied with skipped calls. */
   onSkipped(slot: number): void;
@@ -160,7 +162,8 @@ export class ApplyQueue {
   }
 
   canApply(nowMs: number): boolean {
-    return this.next !== undefined && this.findObstacle(nowMs) === null;
+    const { next } = this;
+    return next !== undefined && this.findObstacle(nowMs) === null && this.#parts.mayApply(next.slot);
   }
 
   /**

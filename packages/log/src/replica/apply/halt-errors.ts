@@ -98,8 +98,9 @@ export interface Difference {
    * - `results`: half of the voters or more have other results.
    * - `sealed`: the log says that the majority had another state.
    * - `replayed`: an earlier process of this node had other results.
+   * - `unchecked`: an earlier process of this node ran another major version of Node.js, so the state may differ.
    */
-  readonly kind: "minority" | "no-majority" | "results" | "sealed" | "replayed";
+  readonly kind: "minority" | "no-majority" | "results" | "sealed" | "replayed" | "unchecked";
   /** The difference arose in these slots. */
   readonly slotFrom: number;
   readonly slotTo: number;
@@ -111,7 +112,7 @@ export interface Difference {
   readonly suspects: readonly { readonly machine: string; readonly key: string }[];
 }
 
-const OTHERS: Readonly<Record<Difference["kind"], string>> = {
+const OTHERS: Readonly<Record<Exclude<Difference["kind"], "unchecked">, string>> = {
   minority: "from the majority",
   "no-majority": "from another voter, and no majority agrees",
   results: "from half of the voters or more",
@@ -122,10 +123,17 @@ const OTHERS: Readonly<Record<Difference["kind"], string>> = {
 /**
  * Creates the error for a replica whose state or results differ from those of its peers.
  *
- * @param otherNodeJs - see `ReplayCheck.describeOtherNodeJs`.
+ * @param otherNodeJs - see `ReplayCheck.describeOtherNodeJs`, and `describeRefusal` for the kind `unchecked`.
  */
 export function diverged({ group, node }: Where, difference: Difference, otherNodeJs: string = ""): QuorateError {
   const { kind, slotFrom, slotTo, suspects } = difference;
+  if (kind === "unchecked") {
+    const refusal =
+      `group ${group} is halted on node ${node}: ${otherNodeJs}, whose results may differ. ` +
+      `It takes a snapshot from a replica that agrees with a majority, if there is one. Otherwise start the node with the earlier Node.js, ` +
+      `wait until it is ready, stop it with SIGTERM, and start it with the new one. To accept the results of the replay, restart one node with --trust-state ${group}`;
+    return new QuorateError("DIVERGED", "not-applied", refusal, { group, node, slotFrom, slotTo });
+  }
   const nameTarget = ({ machine, key }: Difference["suspects"][number]): string =>
     `machine "${machine}"${key === "" ? "" : `, key ${JSON.stringify(key)}`}`;
   const what = difference.machine === "" ? "its results differ" : `the state of ${nameTarget(difference)} differs`;

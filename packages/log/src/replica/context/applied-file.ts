@@ -12,7 +12,10 @@ const SAVE_DELAY_MS = 1_000;
 /** The slots up to `slotTo` were first applied by this version of Node.js; empty if a release did not record it. */
 export type Era = readonly [slotTo: number, nodeJs: string];
 
-/** What a replica has applied: the digest of its results up to `slot` (0 for none), and by which Node.js. */
+/**
+ * What a replica has applied: the digest of its results up to `slot` (0 for none), and by which Node.js. That may also have
+ * applied later slots, unless `earlier` ends with `[slot, nodeJs]`.
+ */
 export type AppliedRecord = readonly [slot: number, digest: number, nodeJs: string, earlier: readonly Era[]];
 
 const checkNatural = checkInt(0, Number.MAX_SAFE_INTEGER);
@@ -42,6 +45,8 @@ export class AppliedFile {
   #isClosed = false;
   #cancelSave: (() => void) | null = null;
   #onWritten: (() => void) | null = null;
+  /** Those who wait for the next write to end. */
+  #waiting: (() => void)[] = [];
 
   constructor(options: AppliedFileOptions) {
     this.options = options;
@@ -76,6 +81,14 @@ export class AppliedFile {
     this.#saveSoon();
   }
 
+  /** Saves the present records without delay. Calls `done` also if that has failed, but not after `close`. */
+  hurry(done: () => void): void {
+    if (this.#waiting.push(done) > 1 || this.#isWriting) return;
+    this.#cancelSave?.();
+    this.#cancelSave = null;
+    this.#saveSoon();
+  }
+
   /** Saves what has changed, and then closes. */
   flush(done: () => void): void {
     this.close();
@@ -92,13 +105,15 @@ export class AppliedFile {
   #saveSoon(): void {
     this.#isChanged = true;
     if (this.#cancelSave !== null || this.#isClosed) return;
-    this.#cancelSave = this.options.clock.after(SAVE_DELAY_MS, () =>
+    this.#cancelSave = this.options.clock.after(this.#waiting.length > 0 ? 0 : SAVE_DELAY_MS, () => {
+      const waiting = this.#waiting.splice(0);
       this.#save(() => {
         this.#cancelSave = null;
-        if (this.#isChanged) this.#saveSoon();
+        if (this.#isChanged || this.#waiting.length > 0) this.#saveSoon();
+        if (!this.#isClosed) for (const done of waiting) done();
         this.#onWritten?.();
-      }),
-    );
+      });
+    });
   }
 
   #save(done: () => void): void {

@@ -177,13 +177,14 @@ export class Repair {
   /** Must be called after each entry. */
   entryApplied(slot: number): void {
     const { replayCheck, audits, health } = this.#parts;
-    if (health.isBroken || replayCheck?.entryApplied() !== false) return;
-    this.diverge({ kind: "replayed", machine: "", slotFrom: Math.min(audits.agreedTo + 1, slot), slotTo: slot }, 0);
+    const kind = health.isBroken ? null : (replayCheck?.entryApplied() ?? null);
+    if (kind === null) return;
+    this.diverge({ kind, machine: "", slotFrom: Math.min(audits.agreedTo + 1, slot), slotTo: slot }, 0);
   }
 
   /** Must be called when the replica is closed. */
   close(): void {
-    if (!this.#parts.health.isBroken) this.#parts.replayCheck?.record();
+    if (!this.#parts.health.isBroken) this.#parts.replayCheck?.close();
   }
 
   callFailed(failure: CallFailure): void {
@@ -214,7 +215,7 @@ export class Repair {
     const { context, health, counters } = this.#parts;
     if (health.isBroken) return;
     counters.add("diverged");
-    this.#parts.replayCheck?.diverged();
+    this.#parts.replayCheck?.diverged(difference.kind === "unchecked");
     this.#wait = null;
     const search = new DifferenceSearch(
       this.#parts,
@@ -385,8 +386,12 @@ export class Repair {
     // The peers may be stuck at a later step, and can give no snapshot before this replica renounces it.
     for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked, true);
     search.turn(nowMs);
-    if (!wait.isReported)
-      this.halt = diverged(context, search.difference, replayCheck?.describeOtherNodeJs(search.difference.slotFrom));
+    if (!wait.isReported) {
+      const { kind, slotFrom, slotTo } = search.difference;
+      const cause =
+        kind === "unchecked" ? replayCheck?.describeRefusal(slotTo) : replayCheck?.describeOtherNodeJs(slotFrom);
+      this.halt = diverged(context, search.difference, cause);
+    }
     if (!search.isComplete) return;
     this.#report(wait);
     this.#wantSnapshot(wait, nowMs, ({ agreedTo }) => agreedTo >= search.difference.slotTo);

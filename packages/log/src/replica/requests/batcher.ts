@@ -66,6 +66,7 @@ export class Batcher {
   readonly gate: CommandGate;
   readonly #limits: LogLimits;
   readonly #notes: BatchNotes;
+  readonly #readDateMs: () => number | undefined;
   #ready: PendingRequest[] = [];
   /** Index in `#ready` of the first command that is not in a batch yet. */
   #firstReadyIndex = 0;
@@ -106,7 +107,14 @@ export class Batcher {
   /** Whether every quorum has a disk that has used up this margin. */
   isOverdrawn = false;
 
-  constructor(limits: LogLimits, clock: Pick<Clock, "nowMs">, notes: BatchNotes = NO_NOTES) {
+  /** @param readDateMs - returns the date for the next batch, if it needs one. */
+  constructor(
+    limits: LogLimits,
+    clock: Pick<Clock, "nowMs">,
+    notes: BatchNotes = NO_NOTES,
+    readDateMs: () => number | undefined = () => undefined,
+  ) {
+    this.#readDateMs = readDateMs;
     this.gate = new CommandGate(limits, clock, (pending) => {
       this.#ready.push(pending);
       this.#readyBytes += pending.command.length;
@@ -317,7 +325,7 @@ export class Batcher {
     activations: readonly Activation[],
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
-    if (propose(this.#openBallot, encodeBatch(stampMs, [], activations)) !== "taken") return false;
+    if (propose(this.#openBallot, encodeBatch(stampMs, [], activations, this.#readDateMs())) !== "taken") return false;
     this.#undecided.push({ stampMs, requests: [], ticket: null });
     return true;
   }
@@ -334,7 +342,12 @@ export class Batcher {
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
     const note = this.#notes.peek(nowMs);
-    const batch = encodeBatch(stampMs, requests, note === null ? undefined : [noteActivation(note)]);
+    const batch = encodeBatch(
+      stampMs,
+      requests,
+      note === null ? undefined : [noteActivation(note)],
+      this.#readDateMs(),
+    );
     if (propose(this.#openBallot, batch) !== "taken") return false;
     if (note !== null) this.#notes.proposed(nowMs);
     this.#undecided.push({ stampMs, requests, ticket: this.gate.beginBatch(requests, nowMs) });

@@ -1,0 +1,130 @@
+/**
+ * Makes the clocks and random sources of the platform safe within a function of a reducer, which runs on every replica.
+ *
+ * - A clock shows the time of the log's entry. It cannot fail instead: a logger reads it, perhaps on one replica only.
+ * - A random source works, but the call fails once the function has ended. So a `catch` cannot hide the failure, and no
+ *   library is interrupted halfway. Seeded numbers would be predictable, and a library could keep them for later.
+ *
+ * This file replaces `Date` and `structuredClone` for the time of a call, so it also works on top of fake timers. Libraries
+ * store the other functions, so the server and the simulator wrap those for good, and call `findGuardedClock` and `noteRandomness`.
+ */
+import { type EntryTime, guards, noteMistake } from "./guards.ts";
+import { ignoreRejectionsIn } from "./value/stray-promises.ts";
+import { withoutViews } from "./value/views.ts";
+
+export type PlatformSource = (...values: never[]) => unknown;
+
+/** The clocks stand still, so a loop that waits for one would never end. */
+const CLOCK_READS_MAX = 1_000_000;
+const MISTAKE = /* @__PURE__ */ Symbol.for("quorate.mistake");
+
+const platform = globalThis as unknown as {
+  Date: DateConstructor;
+  structuredClone: ((value: unknown, options?: unknown) => unknown) | undefined;
+  Temporal: { Instant: { fromEpochMilliseconds(ms: number): unknown } };
+};
+
+/** The `Date` that the last call has found. */
+let plainDate: unknown = null;
+/** Its replacement; null if the platform is frozen. */
+let guardedDate: DateConstructor | null = null;
+let plainClone: typeof platform.structuredClone;
+
+/**
+ * Returns the result of `run`, which calls the user's function `name`.
+ *
+ * @throws TypeError if a guard has noted a mistake, whatever the function has returned or thrown.
+ */
+export function guardCall<T>(name: string, time: EntryTime, run: () => T): T {
+  if (guards.time !== null) return run();
+  const { Date: date, structuredClone: clone } = platform;
+  if (date !== plainDate) {
+    guardedDate = Object.isFrozen(date.prototype) ? null : guardDate(date);
+    plainDate = date;
+  }
+  const { constructor } = date.prototype;
+  guards.mistake = "";
+  guards.clockReadsMax = guards.clockReads + CLOCK_READS_MAX;
+  let returned: T | undefined;
+  try {
+    guards.time = time;
+    plainClone = clone;
+    if (clone !== undefined) platform.structuredClone = cloneWithoutViews;
+    // Libraries recognize a date by the identity of its constructor.
+    if (guardedDate !== null) platform.Date = date.prototype.constructor = guardedDate;
+    returned = run();
+  } catch (error) {
+    if (guards.mistake === "") throw error;
+  } finally {
+    // The stack may be exhausted, so this calls nothing.
+    guards.time = null;
+    if (clone !== undefined) platform.structuredClone = clone;
+    if (guardedDate !== null) {
+      platform.Date = date;
+      date.prototype.constructor = constructor;
+    }
+  }
+  if (guards.mistake === "") return returned as T;
+  ignoreRejectionsIn(returned);
+  throw mistakeOfReducer(`"${name}" ${guards.mistake}`);
+}
+
+/** Returns an error that tests report, although a reducer may throw at will. */
+export function mistakeOfReducer(message: string): TypeError {
+  return Object.defineProperty(new TypeError(message), MISTAKE, { value: true });
+}
+
+export function isMistakeOfReducer(error: unknown): error is TypeError {
+  return error instanceof TypeError && MISTAKE in error;
+}
+
+/** Fails the present guarded call, if there is one, once its function has ended. */
+export function noteRandomness(source: string): void {
+  noteMistake(
+    `used ${source}, which gives each replica another value. Draw the value in the client and pass it in the command, or make an id from at.revision.`,
+  );
+}
+
+/** Returns what replaces the function `name` of the platform within a guarded call; undefined for a random source. */
+export function findGuardedClock(name: string): PlatformSource | undefined {
+  return CLOCKS[name];
+}
+
+const CLOCKS: Readonly<Record<string, PlatformSource>> = {
+  "Date.now": () => readTime().dateMs,
+  "performance.now": () => readTime().logTimeMs,
+  "process.uptime": () => readTime().logTimeMs / 1_000,
+  "process.hrtime.bigint": () => BigInt(Math.floor(readTime().logTimeMs * 1_000)) * 1_000n,
+  "process.hrtime"([seconds, nanoseconds]: readonly [number, number] = [0, 0]) {
+    const micros = Math.floor(readTime().logTimeMs * 1_000) - seconds * 1e6 - Math.floor(nanoseconds / 1_000);
+    const whole = Math.floor(micros / 1e6);
+    return [whole, (micros - whole * 1e6) * 1_000];
+  },
+  "Temporal.Now.instant": () => platform.Temporal.Instant.fromEpochMilliseconds(readTime().dateMs),
+};
+
+function readTime(): EntryTime {
+  if (++guards.clockReads <= guards.clockReadsMax) return guards.time!;
+  noteMistake(
+    `read the clock more than ${CLOCK_READS_MAX} times. The clock stands still within a step, so read it once, and use a timer to wait.`,
+  );
+  throw new TypeError(guards.mistake);
+}
+
+/** A module that is loaded within a call may keep this constructor, so it also works outside of calls. */
+function guardDate(plain: DateConstructor): DateConstructor {
+  const now = (): number => (guards.time === null ? plain.now() : readTime().dateMs);
+  const guarded: DateConstructor = new Proxy(plain, {
+    get: (target, key) => (key === "now" ? now : (Reflect.get(target, key) as unknown)),
+    apply: () => String(new plain(now())),
+    construct: (target, values, kind) =>
+      Reflect.construct(target, values.length === 0 ? [now()] : values, kind === guarded ? target : kind) as object,
+  });
+  return guarded;
+}
+
+/** The platform cannot clone a proxy. */
+function cloneWithoutViews(value: unknown, options?: unknown): unknown {
+  const clone = plainClone!;
+  return clone(withoutViews(value), options);
+}

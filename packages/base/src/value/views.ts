@@ -1,0 +1,114 @@
+/**
+ * A view shows a frozen tree of objects, and throws at every attempt to change it. Freezing alone is not enough: outside
+ * of strict mode, as in lodash, an assignment to a frozen object is ignored in silence.
+ *
+ * A view is a proxy. Its target is a frozen copy that holds the views of the parts, or the object itself if it has no such
+ * parts. Dates and persistent maps refuse changes by themselves, so they need none.
+ *
+ * A sealed object keeps its view. So a step pays only for the objects that the step before it has created.
+ */
+import { noteMistake } from "../guards.ts";
+import { showData } from "./show-data.ts";
+import { freezeContainer } from "./freeze.ts";
+import { isObject, partsOf, withParts } from "./parts.ts";
+import { attachmentOf, attach, isSealed } from "./sealed.ts";
+
+/** Reading this key of a proxy gives the object that it shows. */
+const ORIGINAL = /* @__PURE__ */ Symbol.for("quorate.original");
+
+class ReadOnly implements ProxyHandler<object> {
+  readonly original: object;
+  readonly view: object;
+  facts = 0;
+
+  constructor(original: object, target: object) {
+    this.original = original;
+    this.view = new Proxy(target, this);
+  }
+
+  get(target: object, key: string | symbol, receiver: unknown): unknown {
+    if (key === ORIGINAL) return receiver === this.view ? this.original : undefined;
+    const value = (target as Record<string | symbol, unknown>)[key];
+    if (typeof value !== "function" || key === "constructor" || !isCollection(target) || Object.hasOwn(target, key))
+      return value;
+    // The methods of maps and sets reject a proxy, and those of arrays would take many times as long.
+    return function (this: unknown, ...values: unknown[]): unknown {
+      const isReading = this === receiver && key !== "valueOf";
+      return Reflect.apply(value, isReading ? target : this, values) as unknown;
+    };
+  }
+
+  /** Libraries often assign the value that a property has already. */
+  set(target: object, key: string | symbol, value: unknown, receiver: unknown): boolean {
+    if (receiver !== this.view) return Reflect.set(target, key, value, receiver);
+    return (Object.hasOwn(target, key) && Object.is(Reflect.get(target, key), value)) || refuseChange(key);
+  }
+
+  defineProperty(target: object, key: string | symbol, descriptor: PropertyDescriptor): boolean {
+    return Reflect.defineProperty(target, key, descriptor) || refuseChange(key);
+  }
+
+  deleteProperty(target: object, key: string | symbol): boolean {
+    return Reflect.deleteProperty(target, key) || refuseChange(key);
+  }
+}
+
+function isCollection(object: object): boolean {
+  return Array.isArray(object) || object instanceof Map || object instanceof Set;
+}
+
+export function refuseChange(key: string | symbol): never {
+  const words = `changed the property ${showData(String(key))} of its state in place. A state is read-only: copy each object on the path to the property, and change the copy.`;
+  // A library may catch the error.
+  noteMistake(words);
+  throw new TypeError(`A reducer ${words}`);
+}
+
+/** Returns the view of a sealed object, or of a new tree, which it freezes. Typed arrays stay as they are. */
+export function viewOf(object: object): object {
+  const known = attachmentOf(object);
+  if (known !== null) return known.view;
+  if (!isCollection(object) && Object.getPrototypeOf(object) !== Object.prototype) {
+    if (!ArrayBuffer.isView(object)) freezeContainer(object);
+    return object;
+  }
+  const parts = partsOf(object);
+  let hasViews = false;
+  for (let index = 0; index < parts.length; index++) {
+    const part = parts[index];
+    if (!isObject(part)) continue;
+    parts[index] = viewOf(part);
+    hasViews ||= parts[index] !== part;
+  }
+  const target = hasViews ? withParts(object, parts) : object;
+  if (!isSealed(target)) freezeContainer(target);
+  const holder = new ReadOnly(object, target);
+  if (isSealed(object)) attach(object, holder);
+  return holder.view;
+}
+
+/** Returns the object that a view shows; undefined for any other object. */
+export function originalOf(object: object): object | undefined {
+  return (object as Record<symbol, object | undefined>)[ORIGINAL];
+}
+
+/** Returns `value` with the original in place of each view. The containers around them are copied. */
+export function withoutViews(value: unknown, copies: Map<object, object> = new Map()): unknown {
+  if (!isObject(value)) return value;
+  const known = copies.get(value) ?? originalOf(value);
+  if (known !== undefined) return known;
+  const replace = (part: unknown): unknown => withoutViews(part, copies);
+  // Each copy is noted before it is filled, because a value that is no state may have cycles.
+  const note = <Copy extends object>(copy: Copy): Copy => (copies.set(value, copy), copy);
+  if (value instanceof Map) {
+    const copy = note(new Map<unknown, unknown>());
+    for (const [key, part] of value) copy.set(replace(key), replace(part));
+  } else if (value instanceof Set) {
+    const copy = note(new Set<unknown>());
+    for (const part of value) copy.add(replace(part));
+  } else if (Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype) {
+    const copy = note(Array.isArray(value) ? (value.slice() as object) : { ...value }) as Record<string, unknown>;
+    for (const key of Object.keys(copy)) if (isObject(copy[key])) copy[key] = replace(copy[key]);
+  }
+  return copies.get(value) ?? value;
+}
