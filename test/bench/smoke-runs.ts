@@ -12,7 +12,7 @@ export const WITHOUT_SMOKE_RUN: readonly string[] = ["scale"];
 export const SMOKE_RUNS: Readonly<Record<"calls" | "data" | "clusters", readonly SmokeRun[]>> = {
   calls: [
     {
-      commands: ["peers --only library-1 --against . --keys 100 --rounds 1 --warm-up 0.2 --seconds 0.5"],
+      commands: ["peers --only library-bank-keys --against . --keys 100 --rounds 1 --warm-up 0.2 --seconds 0.5"],
       figure: /"rateRatios":\{"other":\d/u,
     },
     { commands: ["peers --only get-256 --peers bare --keys 100 --rounds 1"], figure: /"cpuMicrosPerOp":\d/u },

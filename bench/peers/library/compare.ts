@@ -21,12 +21,14 @@ export interface LibraryOptions {
 }
 
 const SMALL: Load = { machine: "counts", entries: 10_000, callers: 256, warmUpSeconds: 5, seconds: 5 };
+const LARGE: Load = { ...SMALL, entries: 1_000_000, seconds: 10, event: takeSnapshots };
 
 export const LIBRARY_CASES: Readonly<Record<string, Load>> = {
   "library-256": SMALL,
   "library-1": { ...SMALL, callers: 1, seconds: 3 },
-  "library-million": { ...SMALL, entries: 1_000_000, seconds: 10, event: takeSnapshots },
-  "library-bank": { ...SMALL, machine: "bank", entries: 1_000_000, seconds: 10, event: takeSnapshots },
+  "library-million": LARGE,
+  "library-bank": { ...LARGE, machine: "bank" },
+  "library-bank-keys": { ...LARGE, machine: "bank-keys", machineOfOthers: "bank" },
   "library-records": { ...SMALL, machine: "records", entries: 1_000_000, warmUpSeconds: 1, event: recoverFollowers },
   "library-local": { ...SMALL, machine: "records", entries: 1_000_000, callers: 1, seconds: 3, event: readLocally },
 };
@@ -84,9 +86,15 @@ export async function compareLibraries(
   for (let round = 1; round <= comparison.rounds; round++) {
     for (const [sideName, side] of sides) {
       const warmUpSeconds = options.warmUpSeconds ?? (sideName === "raft" ? RAFT_WARM_UP_SECONDS : usual.warmUpSeconds);
-      const isProfiled = sideName === "Quorate" && profile !== undefined;
-      const prefix = isProfiled ? resolve(profile, `${name}-round${round}`) : undefined;
-      const figures = await runLoad(side, { ...usual, entries, seconds, warmUpSeconds }, comparison.folder, prefix);
+      const isOwn = sideName === "Quorate";
+      const machine = isOwn ? usual.machine : (usual.machineOfOthers ?? usual.machine);
+      const prefix = isOwn && profile !== undefined ? resolve(profile, `${name}-round${round}`) : undefined;
+      const figures = await runLoad(
+        side,
+        { ...usual, machine, entries, seconds, warmUpSeconds },
+        comparison.folder,
+        prefix,
+      );
       runs.set(sideName, [...(runs.get(sideName) ?? []), figures]);
       process.stderr.write(`round ${round}, ${name}, ${sideName}: ${JSON.stringify(summarize([figures]))}\n`);
     }

@@ -13,7 +13,7 @@ export interface MemberSettings {
   readonly id: number;
   readonly data: string;
   readonly addresses: readonly string[];
-  readonly machine: "counts" | "records" | "bank";
+  readonly machine: "counts" | "records" | "bank" | "bank-keys";
   /** The built checkout whose package it runs, if it is a member of Quorate. */
   readonly checkout: string | undefined;
   /** The prefix of the paths of its CPU profiles. */

@@ -9,7 +9,7 @@ import { createNode, QuorateError } from "./quorate.mjs";
 const READS_PER_BARRIER = 1_000;
 
 const { id, data, addresses, machine: name, join, profile } = JSON.parse(process.argv[2]);
-const { machine, fill, change } = MACHINES[name];
+const { machine, fill, change } = MACHINES[name]();
 const inspector = new Session();
 if (profile !== undefined) {
   inspector.connect();
@@ -39,7 +39,7 @@ async function keepCalling(entries) {
     const index = Math.floor(Math.random() * entries);
     const startedMs = performance.now();
     try {
-      await client.call(change(index));
+      await change(client, index);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (tally.failed++ === 0) console.error(`a call failed with ${error.code}: ${error.message}`);
@@ -75,7 +75,7 @@ const handlers = {
     const { role, round, applied, checkpoint } = node.status();
     return { isLeader: role === "leader", term: round, applied, snapshot: checkpoint };
   },
-  fill: ({ from, to }) => client.call(fill(from, to)),
+  fill: ({ from, to }) => fill(client, from, to),
   size: () => client.read(null, { level: "stale", at: id }),
   start({ callers, entries }) {
     tally = { latenciesMs: [], failed: 0 };

@@ -17,6 +17,8 @@ export interface Side extends Pick<MemberSettings, "checkout"> {
 
 export interface Load {
   readonly machine: MemberSettings["machine"];
+  /** What the other checkout and raft run instead, because they lack a feature that `machine` needs. */
+  readonly machineOfOthers?: MemberSettings["machine"];
   readonly entries: number;
   readonly callers: number;
   readonly warmUpSeconds: number;
