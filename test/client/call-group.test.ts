@@ -61,18 +61,21 @@ test("a call does not join those of an earlier turn, because the session may hav
   assert.equal(node.sent("call").length, 2);
 });
 
-for (const { what, limits, queuedBytes, expected } of [
-  { what: "the window of the session", limits: { windowMax: 5 }, queuedBytes: 0, expected: 5 },
-  { what: "a full connection", limits: {}, queuedBytes: CLIENT_LIMITS.queuedBytesMax, expected: 3 },
-]) {
-  test(`the calls of a turn stop at ${what}`, async () => {
-    const { node, call } = await clientWithSession({ limits });
-    for (let count = 0; count < 3; count++) call();
-    node.queuedBytes = queuedBytes;
-    for (let count = 0; count < 10; count++) call();
-    assert.equal(node.sent("call").length, expected);
-  });
-}
+test("the calls of a turn stop at the window of their session, which an unanswered call holds back", async () => {
+  const { node, call } = await clientWithSession({ limits: { windowMax: 8 } });
+  for (let count = 0; count < 5; count++) call();
+  for (const frame of node.sent("call").slice(1)) node.reply(frame);
+  for (let count = 0; count < 10; count++) call();
+  assert.equal(node.sent("call").length, 8);
+});
+
+test("the calls of a turn stop at a full connection", async () => {
+  const { node, call } = await clientWithSession();
+  for (let count = 0; count < 3; count++) call();
+  node.queuedBytes = CLIENT_LIMITS.queuedBytesMax;
+  call();
+  assert.equal(node.sent("call").length, 3);
+});
 
 test("each call of a turn counts towards the window, until the calls that share its ticket have ended", async () => {
   const { clock, client, node } = await clientWithSession();
