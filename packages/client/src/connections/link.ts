@@ -312,7 +312,7 @@ export class Link {
       receiving: () => {
         if (this.#connection !== connection) return;
         this.#isDownloading = true;
-        this.#noteSignOfLife();
+        this.#noteSignOfLife(clock.nowMs());
       },
       closed: ({ code, why }) => {
         if (this.#connection === connection) this.#end(code, why);
@@ -345,7 +345,7 @@ export class Link {
   #receive(frame: ServerFrame): void {
     const handler = this.#takeHandler(frame);
     this.heardMs = this.#options.clock.nowMs();
-    this.#noteSignOfLife();
+    this.#noteSignOfLife(this.heardMs);
     switch (frame.kind) {
       case "cluster":
         this.clusterId = frame.clusterId;
@@ -368,8 +368,8 @@ export class Link {
     }
   }
 
-  #noteSignOfLife(): void {
-    this.#liveness.noteSignOfLife();
+  #noteSignOfLife(nowMs: number): void {
+    this.#liveness.noteSignOfLife(nowMs);
     if (this.#isAvoidedForSilence) this.#endSilenceBypass();
   }
 

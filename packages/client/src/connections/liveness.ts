@@ -120,9 +120,9 @@ export class Liveness {
   }
 
   /** Notes that a frame or a part of one has arrived. For the last frame of a request, call `noteEnd` first. */
-  noteSignOfLife(): void {
+  noteSignOfLife(nowMs: number): void {
     this.#hasReceived = true;
-    this.#unansweredSinceMs = this.#dueReplies > 0 ? this.#clock.nowMs() : Infinity;
+    this.#unansweredSinceMs = this.#dueReplies > 0 ? nowMs : Infinity;
     this.suspectedAtMs = Infinity;
     this.#probedMs = Infinity;
     this.isOverdue = false;

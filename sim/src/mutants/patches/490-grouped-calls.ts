@@ -7,14 +7,16 @@ export const groupedCallBugs: readonly Mutant[] = [
     id: "490a",
     what: "A node gives all calls of a `calls` item the number of the first one.",
     patches: [{ file, anchor: "    number: number + offset,\n", replacement: "    number,\n" }],
-    expects: ["J2"],
+    expects: ["X1", "J2"],
     revealedBy: "contention",
   },
   {
     id: "490b",
-    what: "A client puts calls into one `calls` item although their numbers are not consecutive.",
-    patches: [{ file, anchor: "    frame.number === first.number + offset &&\n", replacement: "" }],
-    expects: ["J2"],
+    what: "A node gives the commands of a `calls` item their numbers in reverse order.",
+    patches: [
+      { file, anchor: "commands.map((command, offset)", replacement: "[...commands].reverse().map((command, offset)" },
+    ],
+    expects: ["C4"],
     revealedBy: "contention",
   },
 ];

@@ -40,6 +40,8 @@ class PendingOfSession {
    * removed, the next one is the lowest.
    */
   readonly #lowestNumbers: number[] = [];
+  /** The numbers before this index are removed. `shift` would call into the runtime for each request. */
+  #firstIndex = 0;
 
   get count(): number {
     return this.#requestsByNumber.size;
@@ -50,7 +52,7 @@ class PendingOfSession {
    * arrived earlier, and is then Infinity if no number is known.
    */
   get lowestNumber(): number {
-    return this.#lowestNumbers[0] ?? Infinity;
+    return this.#lowestNumbers[this.#firstIndex] ?? Infinity;
   }
 
   find(number: number): PendingRequest | undefined {
@@ -64,15 +66,20 @@ class PendingOfSession {
 
   add(pending: PendingRequest): void {
     const { number } = pending.request;
-    while (this.#lowestNumbers.length > 0 && this.#lowestNumbers.at(-1)! > number) this.#lowestNumbers.pop();
-    this.#lowestNumbers.push(number);
+    const numbers = this.#lowestNumbers;
+    while (numbers.length > this.#firstIndex && numbers[numbers.length - 1]! > number) numbers.pop();
+    numbers.push(number);
     this.#requestsByNumber.set(number, pending);
   }
 
   delete(number: number): void {
     this.#requestsByNumber.delete(number);
-    while (this.#lowestNumbers.length > 0 && !this.#requestsByNumber.has(this.#lowestNumbers[0]!))
-      this.#lowestNumbers.shift();
+    const numbers = this.#lowestNumbers;
+    while (this.#firstIndex < numbers.length && !this.#requestsByNumber.has(numbers[this.#firstIndex]!))
+      this.#firstIndex += 1;
+    if (2 * this.#firstIndex < numbers.length) return;
+    numbers.splice(0, this.#firstIndex);
+    this.#firstIndex = 0;
   }
 }
 
@@ -80,6 +87,8 @@ class PendingOfSession {
 export class PendingRequests {
   readonly #callbacks: CallbackQueue;
   readonly #requestsBySession = new IdMap<PendingOfSession>();
+  /** An empty one, for reuse. A busy session is empty after each batch, and its table would have to grow again. */
+  #spare: PendingOfSession | null = null;
   #count = 0;
 
   constructor(callbacks: CallbackQueue) {
@@ -118,7 +127,8 @@ export class PendingRequests {
       heldEntry: null,
     };
     if (pendingOfSession === undefined) {
-      pendingOfSession = new PendingOfSession();
+      pendingOfSession = this.#spare ?? new PendingOfSession();
+      this.#spare = null;
       this.#requestsBySession.set(request.session, pendingOfSession);
     }
     pendingOfSession.add(pending);
@@ -161,7 +171,10 @@ export class PendingRequests {
     this.#count -= 1;
     const pendingOfSession = this.#requestsBySession.get(pending.request.session);
     pendingOfSession?.delete(pending.request.number);
-    if (pendingOfSession?.count === 0) this.#requestsBySession.delete(pending.request.session);
+    if (pendingOfSession?.count === 0) {
+      this.#requestsBySession.delete(pending.request.session);
+      this.#spare = pendingOfSession;
+    }
     for (const done of pending.callbacks) this.#callbacks.add(done, error, reply);
   }
 }
