@@ -10,10 +10,12 @@ const anyKey = fc
   .map((parts) => parts.join(""));
 
 test("a branch finds the child that a comparison with each fence finds, while fences come and go", () => {
+  // So few fences often have a common prefix.
+  const anyFirstFences = fc.uniqueArray(anyKey, { maxLength: 3 });
   const anyChange = fc.oneof({ arbitrary: anyKey, weight: 2 }, fc.nat());
   fc.assert(
-    fc.property(fc.array(anyChange, { maxLength: 30, size: "max" }), fc.array(anyKey), (changes, keys) => {
-      let branch = branchOf([], ["block"]);
+    fc.property(anyFirstFences, fc.array(anyChange, { maxLength: 30 }), fc.array(anyKey), (first, changes, keys) => {
+      let branch = branchOf(first.toSorted(), ["block", ...first.map(() => "block")]);
       const countUpTo = (key: string): number => branch.fences.filter((fence) => fence <= key).length;
       for (const change of changes) {
         if (typeof change === "number") {
