@@ -7,7 +7,7 @@ import { type At, type FirstCall, type FirstCalls, SEALED_STATES, VERSION_MAX } 
 import type { KeyStates } from "./key-states.ts";
 import { REDUCER_RESULTS, type ResultUsage, type StoredResult } from "./result-rows.ts";
 import { NO_EXTRAS } from "./room-extras.ts";
-import { NO_SESSIONS } from "./stored-key.ts";
+import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 
 export const RESULT_VERSION: number = VERSION_MAX + 1;
 
@@ -26,7 +26,7 @@ export class RoomFirstCalls<State> implements FirstCalls {
   find(room: string, key: string): FirstCall | undefined {
     const call = nameCall(room, key);
     for (const rowKey of REDUCER_RESULTS.resultKeysOf(REDUCER_RESULTS.keysOf(room, call)[0])) {
-      const stored = this.#read(rowKey) as StoredResult | undefined;
+      const stored = this.#read(this.#states.get(rowKey)) as StoredResult | undefined;
       if (stored !== undefined) return stored[0] === call ? [stored[1], stored[2]] : COLLISION;
     }
     return undefined;
@@ -36,16 +36,16 @@ export class RoomFirstCalls<State> implements FirstCalls {
     const states = this.#states;
     const call = nameCall(room, key);
     const rowKeys = REDUCER_RESULTS.keysOf(room, call);
+    const usageRow = states.get(rowKeys[1]);
+    const usage = (this.#read(usageRow) ?? []) as ResultUsage;
     // A row that has moved keeps its clock, as a room does.
-    const extrasOf = (rowKey: string): typeof NO_EXTRAS => states.get(rowKey)?.extras ?? NO_EXTRAS;
-    const usage = (this.#read(rowKeys[1]) ?? []) as ResultUsage;
-    const usageMs = logTimeMs + (extrasOf(rowKeys[1]).clockOffsetMs ?? 0);
-    for (const row of REDUCER_RESULTS.store(rowKeys, [call, ...first], usage, usageMs)) {
-      const extras = extrasOf(row.key);
-      const dueMs = logTimeMs + (extras.clockOffsetMs ?? 0) + row.ttlMs;
+    const clockOf = (row: StoredKey<State> | undefined): number => logTimeMs + (row?.extras.clockOffsetMs ?? 0);
+    for (const row of REDUCER_RESULTS.store(rowKeys, [call, ...first], usage, clockOf(usageRow))) {
+      const before = row.key === rowKeys[1] ? usageRow : states.get(row.key);
+      const [dueMs, extras] = [clockOf(before) + row.ttlMs, before?.extras ?? NO_EXTRAS];
       const state = SEALED_STATES.keep(row.state) as State;
       const content = { state, dueMs, version: RESULT_VERSION, sessions: NO_SESSIONS, revision, extras };
-      states.set(row.key, states.get(row.key), content, false);
+      states.set(row.key, before, content, false);
     }
   }
 
@@ -55,8 +55,7 @@ export class RoomFirstCalls<State> implements FirstCalls {
       this.#states.prefetch(rowKey);
   }
 
-  #read(rowKey: string): unknown {
-    const stored = this.#states.get(rowKey);
+  #read(stored: StoredKey<State> | undefined): unknown {
     return stored?.version === RESULT_VERSION ? this.#states.cells.peek(stored) : undefined;
   }
 }
