@@ -6,6 +6,8 @@ const IN_DOUBT: readonly Outcome[] = ["not-applied", "unknown"];
 
 const REASON_MEANINGS: { readonly [R in Reason]: string } = {
   "key-reserved": "A transaction or a move holds the key. The client retries automatically.",
+  "key-reused":
+    "An earlier call to a machine or a room, or an earlier `q.transact`, had this `idempotencyKey` with another command, argument or request.",
   "backlog-full": "The room's effects have piled up. The refusal comes from Quorate, not from your code.",
   "deploy-behind": "The call or the moved room comes from a newer deploy, which this group does not have yet.",
   "date-unknown": "The group has no date: the clocks of a majority have never agreed, or an upgrade is not complete.",

@@ -6,6 +6,7 @@ import { INVARIANTS } from "@quorate/sim";
 const PROTOCOLS = [
   { prefix: "rule", topic: "consensus", page: "protocol-paxos.md", anchor: "rule-by-rule" },
   { prefix: "rule", topic: "transactions", page: "protocol-transactions.md", anchor: "rule-by-rule" },
+  { prefix: "rule", topic: "idempotency keys", page: "protocol-idempotency.md", anchor: "rule-by-rule" },
   { prefix: "rule", topic: "effects", page: "protocol-effects.md", anchor: "rule-by-rule" },
   { prefix: "rule", topic: "storage", page: "protocol-storage.md", anchor: "rule-by-rule" },
   { prefix: "standby rule", topic: "standby", page: "protocol-standby.md", anchor: "falling-back" },

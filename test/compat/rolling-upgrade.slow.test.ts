@@ -8,7 +8,7 @@ import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import { LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
+import { LAST_RELEASE, loadMachines, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
 
 const CHECKPOINT_ENTRIES = 20;
 /** The logs keep few entries, so the releases exchange snapshots. */
@@ -78,16 +78,32 @@ class Upgrade {
     await until("their present segments are deleted", () => this.progress(1).then(() => !segments.some(existsSync)));
   }
 
+  /** All replicas must refuse such a call in the same words, or their digests would differ. */
+  async #expectKeysRefused(): Promise<void> {
+    const { account, rooms } = await loadMachines(PRESENT);
+    const { client } = this.loads[1]!;
+    for (const target of [client.machine(account), client.keyed(rooms).at("with a key")]) {
+      const refusal = {
+        code: "NOT_ACTIVE",
+        outcome: "not-applied",
+        message: /idempotencyKey.*quorate upgrade status/u,
+      };
+      await assert.rejects(target.call({ add: 1 }, { idempotencyKey: "1", timeoutMs: 60_000 }), refusal);
+    }
+  }
+
   async roll(old: Release): Promise<void> {
     await this.progress();
     const held = await this.loads[0]!.client.lock.acquire("held throughout");
     // A new node replays the log of an old one that crashed, and catches up from an old leader.
     await this.replace(1, "SIGKILL", PRESENT, true);
     await this.lead(1);
+    await this.#expectKeysRefused();
     // An old node gets a snapshot from a new leader.
     await this.replace(3, "SIGKILL", old, true);
     await this.replace(2, "SIGTERM", PRESENT);
     await this.lead(3);
+    await this.#expectKeysRefused();
     // Until all nodes run the new release, the old one reads what the new one has stored.
     await this.replace(2, "SIGTERM", old);
     await this.replace(2, "SIGKILL", PRESENT);

@@ -93,6 +93,7 @@ test("the orders and notes of releases are understood", () => {
 test("the refusals and aborts of releases are understood", () => {
   assert.deepEqual(INNER_WORDS, {
     "log-ends-earlier": "the log ends before entry",
+    "no-version": "the command needs version Infinity",
     "needs-transaction": "the tenant needs a transaction",
     "rows-missing": "the data could not be read from disk in time: try again",
     reserved: "reserved at revision",

@@ -9,7 +9,22 @@ import { REMOVALS } from "./removals.ts";
 import { typeErrorsOf } from "./type-errors.ts";
 
 /** Those of consensus and of storage. */
-const RULES = [...Array.from({ length: 29 }, (_, index) => index + 1), 54, 55, 56, 57, 58, 59, 60, 61, 62, 63, 67, 68];
+const RULES = [
+  ...Array.from({ length: 29 }, (_, index) => index + 1),
+  54,
+  55,
+  56,
+  57,
+  58,
+  59,
+  60,
+  61,
+  62,
+  63,
+  67,
+  68,
+  70,
+];
 
 test("each place at which a rule is taken out, or a bug of the explorer planted, occurs exactly once in the sources", () => {
   const wrong = [...REMOVALS, ...BUGS]

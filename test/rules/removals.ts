@@ -5,6 +5,7 @@ import { DAMAGE } from "./damage.ts";
 import { ENGINE } from "./engine.ts";
 import { FAULTY_MACHINES } from "./faults.ts";
 import { GUARANTEES } from "./guarantees.ts";
+import { IDEMPOTENCY } from "./idempotency.ts";
 import { IDLE_GROUPS } from "./idle-groups.ts";
 import type { Removal } from "./removal.ts";
 import { REJOIN } from "./rejoin.ts";
@@ -18,6 +19,7 @@ import { THRIFT } from "./thrift.ts";
 export const REMOVALS: readonly Removal[] = [
   ...ENGINE,
   ...SESSIONS,
+  ...IDEMPOTENCY,
   ...GROUPED_CALLS,
   ...IDLE_GROUPS,
   ...FAULTY_MACHINES,

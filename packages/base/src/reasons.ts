@@ -8,6 +8,7 @@
 export type Reason =
   | "key-reserved"
   | "backlog-full"
+  | "key-reused"
   | "deploy-behind"
   | "date-unknown"
   | "no-application"
@@ -49,6 +50,10 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
   "backlog-full": {
     code: "REFUSED",
     words: "too many effects wait for delivery. Try again later, or see: quorate effect list",
+  },
+  "key-reused": {
+    code: "REFUSED",
+    words: "Repeat it unchanged, or use a new key",
   },
   "deploy-behind": {
     code: "NOT_ACTIVE",
@@ -126,6 +131,13 @@ export const REFUSAL_MARK = "the machine refused it: ";
 /** What a log stores for a command that its machine cannot decode. */
 export const NOT_UNDERSTOOD = "the machine does not understand the command";
 
+/** What a log stores if an idempotency key comes again with another command. */
+export const REUSED_KEY = {
+  machine:
+    "an earlier call with this idempotencyKey had another command. Repeat it unchanged, or use a new key for a new call",
+  room: "an earlier call with this idempotencyKey was applied with another argument. Repeat it unchanged, or use a new key for a new call",
+} as const;
+
 /** Why a machine does not decode a command that the version of its log lacks. */
 export const NEEDS_NEWER_LOG = "not all nodes run a release of Quorate that knows it";
 
@@ -151,6 +163,7 @@ export function readStoredReason(code: string, text: string): Reason | null {
     case "REFUSED": {
       const record = RECORD.exec(text);
       if (record !== null) return ifBegins("not-unique", record[0].length);
+      if (text === REUSED_KEY.machine || text === REUSED_KEY.room) return "key-reused";
       return text === REASONS["backlog-full"].words ? "backlog-full" : null;
     }
     default:

@@ -68,6 +68,12 @@ test("each key protects its own call, and no other", async (t) => {
     }
 });
 
+test("a room refuses a key with another argument", async (t) => {
+  const ann = (await startApp(t, app, ALONE)).q.room(accounts).at("ann", KEY);
+  await ann.charge(1);
+  await assert.rejects(ann.charge(2), { code: "REFUSED", outcome: "not-applied", reason: "key-reused" });
+});
+
 test("a key that identifies no request fails a call, but not a read", async (t) => {
   const { q } = await startApp(t, app, ALONE);
   const cyclic = [];
@@ -95,7 +101,12 @@ test("transact refuses a key without a request, and a key that another request h
   assert.equal(await book(-500, { kind: "pay", cents: 500 }), -500);
   assert.equal(await book(-1, { cents: 500, kind: "pay" }), -500);
   for (const request of [{ kind: "refund", cents: 500 }, { kind: "pay", cents: "500" }, "pay"])
-    await assert.rejects(book(500, request), { code: "REFUSED", outcome: "not-applied", message: /another request/ });
+    await assert.rejects(book(500, request), {
+      code: "REFUSED",
+      outcome: "not-applied",
+      reason: "key-reused",
+      message: /another request/,
+    });
   assert.equal((await balances.get("ann")).text, "-500");
 });
 

@@ -1,5 +1,13 @@
 /** Requests of few bytes that would take much memory if a node decoded them, for each way into a node. */
-import { concatenate, countValues, encodeCbor, encodeWithMaps, PersistentMap, VALUES_MAX } from "@quorate/base";
+import {
+  concatenate,
+  countValues,
+  encodeCbor,
+  encodeTuple,
+  encodeWithMaps,
+  PersistentMap,
+  VALUES_MAX,
+} from "@quorate/base";
 import type { ClientFrame } from "@quorate/client";
 import {
   COMMIT_ADDRESS,
@@ -36,6 +44,7 @@ const commitOf = (...commands: Uint8Array[]): ClientFrame => {
 /** Each returns a request with about `values` values. */
 export const WAYS_IN: Readonly<Record<string, (filler: unknown, values?: number) => ClientFrame>> = {
   "a command": (...list) => call("rooms", listOf(...list)),
+  "a command with an idempotency key": (...list) => call("rooms@1k", encodeTuple(["key", "sum", listOf(...list)])),
   "a command of kv": (...list) => call("kv", listOf(...list)),
   "a query": (...list) => frameOf("read", 1, { query: listOf(...list) }),
   "a watch": (...list) => frameOf("watch", 1, { request: listOf(...list) }),

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encodeCbor, encodeTuple } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
 import { ADMIN, NO_PERMISSIONS } from "../../../packages/server/src/security/permission.ts";
@@ -16,4 +17,15 @@ test("only administrators change the catalog and give orders to nodes, and deplo
   for (const topic of ["report", "order", "placement", "unknown"])
     assert.deepEqual(framePermissions({ ...request, topic }), ADMIN);
   assert.deepEqual(framePermissions({ ...request, topic: "map" }), NO_PERMISSIONS);
+});
+
+test("an idempotency key needs no right, but hides no operator's command, and is not for built-in machines", () => {
+  const permissionsOf = (machine: string, message: unknown) => {
+    const command = encodeTuple(["key", "checksum", encodeCbor(message)]);
+    return framePermissions({ ...ROUTE, kind: "call", session: 1, number: 1, releasedTo: 0, machine, command });
+  };
+  const [{ role, name, rooms }] = permissionsOf("notes@1k", ["ann", "hello"]);
+  assert.deepEqual([role, name, rooms()], ["machine", "notes", { role: "write", prefix: "ann" }]);
+  assert.deepEqual(permissionsOf("notes@1k", ["", { replaceRoom: "ann", record: null, overwrites: true }]), ADMIN);
+  assert.deepEqual(permissionsOf("kv@1k", []), ADMIN);
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { connect, createNode, freePorts, fromReducer, keyed, type Quorate, type EmbeddedNode } from "quorate";
+import { connect as connectLite } from "quorate/lite";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { quorate } from "../../quorate/command.ts";
 import { limitMs, limitText } from "../../real-time.ts";
@@ -84,6 +85,7 @@ test("each way to change a room needs the right to write, except for the effects
   const rooms = ann.keyed(notes);
   const writes: Record<string, (key: string) => Promise<unknown>> = {
     call: (key) => rooms.at(key).call("changed"),
+    "call with a key": (key) => rooms.at(key).call("changed", { idempotencyKey: "1" }),
     atomic: (key) => ann.atomic().call(rooms.at("ann/2"), key).call(rooms.at(key), "changed").commit(),
     transact: (key) => ann.transact(async (tx) => tx.in(rooms.at(key)).call("changed")),
   };
@@ -97,6 +99,18 @@ test("each way to change a room needs the right to write, except for the effects
   assert.equal(await rooms.at("ann/2").read(""), "ann/3", "a denied transaction has changed nothing");
   await rooms.at("ann/2").call("tell ben/2");
   for await (const text of owner.keyed(notes).at("ben/2").watch()) if (text === "told") break;
+});
+
+test("a token, an embedded client and the lite client share the idempotency keys of a room", async () => {
+  await using lite = connectLite({ endpoints: [node.endpoint], token });
+  const send = (client, text: string) => client.keyed(notes).at("ann/4").call(text, { idempotencyKey: "1" });
+  await send(ann, "first");
+  await ann.keyed(notes).at("ann/4").call("second");
+  for (const client of [owner, node, lite]) {
+    await send(client, "first");
+    await assert.rejects(send(client, "other"), { code: "REFUSED", reason: "key-reused" });
+  }
+  assert.equal(await ann.keyed(notes).at("ann/4").read(""), "second");
 });
 
 test("the tools give a token its own rooms, and nothing of the operator's", async () => {

@@ -9,7 +9,7 @@
  * - A failed call stores nothing.
  * - A row has the shape of a deployed room without a timer.
  */
-import { checkBytes, checkText, checkTuple, encodeCbor, isObject } from "@quorate/base";
+import { checkBytes, checkText, checkTuple, encodeCbor, isObject, REUSED_KEY } from "@quorate/base";
 import { DEPLOYED_RESULTS, KEY_LENGTH_MAX, type ResultUsage, type StoredResult } from "@quorate/keyed";
 import { checksumOf, refuse, SEALED_STATES, type SideRow, withSortedFields } from "@quorate/machine";
 import { type Outcome, outcomeCodec, type UploadedOutcome } from "../outcomes/outcome.ts";
@@ -64,10 +64,7 @@ export function describeOnce(room: string, [method, input, , idempotencyKey]: Ap
 export function repeatResult([, , call, inputChecksum]: Once, row: StoredRoom): Uint8Array {
   const [firstCall, firstChecksum, result] = row.state as StoredResult;
   if (firstCall !== call) refuse("this idempotencyKey has the same checksum as another one. Use a new key");
-  if (firstChecksum !== inputChecksum)
-    refuse(
-      "an earlier call with this idempotencyKey was applied with another argument. Repeat it unchanged, or use a new key for a new call",
-    );
+  if (firstChecksum !== inputChecksum) refuse(REUSED_KEY.room);
   return result;
 }
 

@@ -10,7 +10,16 @@
  *   after the caller was told that the request had failed.
  * - Nothing is stored if the log has turned the command away or has skipped it, so the caller can try again.
  */
-import { checkBoolean, checkBytes, checkOneOf, checkTuple, type Code, codes, tupleCodec } from "@quorate/base";
+import {
+  checkBoolean,
+  checkBytes,
+  checkOneOf,
+  checkTuple,
+  type Code,
+  codes,
+  REUSED_KEY,
+  tupleCodec,
+} from "@quorate/base";
 import type { Settlement } from "../contract/composite.ts";
 import { decodeIdempotentCall, type FirstCalls, type IdempotentCall } from "../contract/idempotent-call.ts";
 import type { ActiveMachine } from "./active-machines.ts";
@@ -19,8 +28,6 @@ import type { Step } from "./step.ts";
 import { keyOfEncoded } from "./command-decoding.ts";
 import { ROWS_MISSING } from "../rows/stored-rows.ts";
 
-const OTHER_COMMAND =
-  "an earlier call with this idempotencyKey had another command. Repeat it unchanged, or use a new key for a new call";
 const TAKES_NO_KEY = "this command takes no idempotencyKey";
 
 /** A settlement without its place in the log. */
@@ -62,7 +69,7 @@ export function findRepeat(
   if (firstCalls === null) return step.refused("BAD_COMMAND", TAKES_NO_KEY);
   const first = firstCalls.find(room, key, step.position.logTimeMs);
   if (first === undefined) return null;
-  if (first[0] !== checksum) return step.refused("REFUSED", OTHER_COMMAND);
+  if (first[0] !== checksum) return step.refused("REFUSED", REUSED_KEY.machine);
   const [error, hasRevision, bytes] = outcomeCodec.decode(first[1]);
   // The first revision may be that of another group. A new one lets the caller's later reads see the first call.
   const revision = hasRevision ? ++step.position.revision : 0;
