@@ -1,3 +1,4 @@
+import { APPENDS } from "./appends.ts";
 import { BEHIND } from "./behind.ts";
 import { SPACE } from "./space.ts";
 import { BIRTH } from "./birth.ts";
@@ -31,5 +32,6 @@ export const REMOVALS: readonly Removal[] = [
   ...DAMAGE,
   ...BEHIND,
   ...THRIFT,
+  ...APPENDS,
   ...GUARANTEES,
 ].sort((one, other) => (one.rule ?? 0) - (other.rule ?? 0));

@@ -1,15 +1,17 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { PersistentMap } from "@quorate/base";
-import { callEffects, listEffects } from "@quorate/cluster";
+import { callEffects, listEffects, queryGroup } from "@quorate/cluster";
 import { cursorKey, encodeMark, entryKey } from "@quorate/kv";
 import { fromReducer, LOG, refuse } from "@quorate/machine";
 import { keyed } from "@quorate/keyed";
 import { routerOf } from "@quorate/client";
 import { KEYSPACE_MACHINE, spanOfKey, tenantPrefix } from "@quorate/ranges";
-import { callRanges } from "../../../packages/cluster/src/runtime/group-calls.ts";
+import { callRanges, queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { keysIn } from "../transactions/accounts.ts";
 import { startCluster } from "../virtual-cluster.ts";
+import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
+import { startTwoSites } from "../standby/start.ts";
 import { move } from "./shop.ts";
 
 const PREFIX = tenantPrefix("log.feed", "");
@@ -43,8 +45,8 @@ const writerNamed = (name: string) =>
 const plain = writerNamed("plain");
 const writers = keyed(writerNamed("writers"));
 
-async function start(t: TestContext) {
-  const cluster = await startCluster(t, { machines: [plain, writers], limitMs: 600_000 });
+async function start(t: TestContext, hooks = {}) {
+  const cluster = await startCluster(t, { machines: [plain, writers], limitMs: 600_000, hooks });
   const { world } = cluster;
   const q = cluster.connect();
   const feed = q.log("feed");
@@ -149,7 +151,7 @@ test("appends go on wherever the log is split, also between its end and the curs
   }
 });
 
-test("a room that moves keeps the order of its appends", async (t) => {
+test("rule 67: a room that moves keeps the order of its appends", async (t) => {
   const { cluster, world, q, list, delivered, jam } = await start(t);
   const room = q.keyed(writers).at(keysIn(2)[0]!);
   const mend = await jam();
@@ -211,4 +213,59 @@ test("rule 70: a group that is paused for a backup takes no appends, by command 
     const span = spanOfKey(PREFIX + cursorKey(1));
     if (round === 0) await cluster.node(1).moveSlice({ machine: KEYSPACE_MACHINE, span, from, to: 5 - from });
   }
+});
+
+test("rule 68: a late copy of a batch is refused", async (t) => {
+  const { world, q, delivered, groupOf, append } = await start(t);
+  const calls = world.record(
+    (packet) => packet.kind === "request" && packet.frame.kind === "call" && packet.frame.machine === KEYSPACE_MACHINE,
+  );
+  await append(1, 2);
+  await delivered();
+  const { command } = (calls.packets.at(-1) as { frame: { command: Uint8Array } }).frame;
+  const group = await groupOf(entryKey(1));
+  const copy = routerOf(q.client).callerOf(group).call(KEYSPACE_MACHINE, command, {});
+  await assert.rejects(copy, { code: "REFUSED", message: /has taken other effects/ });
+  assert.deepEqual(await delivered(), [1, 2]);
+  assert.ok((await queryGroup(q, group, { kind: "status" }, {})).isEntangled, "a backup must pause the group");
+});
+
+test("rule 70: an append stays pending while the standby lacks its entry", async (t) => {
+  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 1], machines: [plain] });
+  const q = sites.connect(sites.east);
+  const countPending = async () => (await queryEffects(q, 1, { kind: "finished", ids: [] }, {})).pending;
+  await q.machine(plain).call({ values: [1] });
+  await sites.world.until(async () => (await countPending()) === 0);
+  await sites.untilReady();
+  const { group } = await routerOf(q.client).locate(KEYSPACE_MACHINE, PREFIX + cursorKey(1), {});
+  cutFromStandby(sites, group);
+  await q.machine(plain).call({ values: [2] });
+  await sites.world.until(async () => (await q.log("feed").end()).index === 2);
+  await sites.world.sleep(200);
+  assert.equal(await countPending(), 1);
+});
+
+test("appends wait until the group of their log is upgraded", async (t) => {
+  let keyedVersion = 10;
+  const beforeOpen = (options) => {
+    if (options.group > 1) options.machine.machines[0] = { name: "session", versionMin: 1, versionMax: keyedVersion };
+    return options;
+  };
+  const { cluster, world, q, list, delivered, append } = await start(t, { beforeOpen });
+  await assert.rejects(
+    q
+      .keyed(writers)
+      .at("a")
+      .call({ values: [0] }),
+    { code: "NOT_ACTIVE", message: /upgrade status/ },
+  );
+  await append(1, 2);
+  await world.until(async () => (await list(1, true)).length > 0);
+  assert.match((await list(1, true))[0]!.reason, /NOT_ACTIVE: the group of the log may not be upgraded/);
+  keyedVersion = 11;
+  for (const node of cluster.nodes) {
+    node.kill();
+    await node.start();
+  }
+  assert.deepEqual(await delivered(), [1, 2]);
 });
