@@ -151,7 +151,7 @@ test("appends go on wherever the log is split, also between its end and the curs
   }
 });
 
-test("rule 67: a room that moves keeps the order of its appends", async (t) => {
+test("rule 71: a room that moves keeps the order of its appends", async (t) => {
   const { cluster, world, q, list, delivered, jam } = await start(t);
   const room = q.keyed(writers).at(keysIn(2)[0]!);
   const mend = await jam();
@@ -193,14 +193,14 @@ test("a log that was trimmed goes on, and one that was emptied begins again", as
   assert.deepEqual([await delivered(), (await feed.end()).index], [[5], 1]);
 });
 
-test("rule 69: the cursor in a log that was copied from another cluster swallows no append", async (t) => {
+test("rule 73: the cursor in a log that was copied from another cluster swallows no append", async (t) => {
   const { q, delivered, append } = await start(t);
   await q.keyspace("log.feed").put(cursorKey(1), encodeMark(1e12));
   await append(1, 2);
   assert.deepEqual(await delivered(), [1, 2]);
 });
 
-test("rule 70: a group that is paused for a backup takes no appends, by command or by transaction", async (t) => {
+test("rule 74: a group that is paused for a backup takes no appends, by command or by transaction", async (t) => {
   const { cluster, world, q, feed, list, delivered, groupOf, append } = await start(t);
   const from = await groupOf(entryKey(1));
   for (const [round, paused] of [from, 5 - from].entries()) {
@@ -215,7 +215,7 @@ test("rule 70: a group that is paused for a backup takes no appends, by command 
   }
 });
 
-test("rule 68: a late copy of a batch is refused", async (t) => {
+test("rule 72: a late copy of a batch is refused", async (t) => {
   const { world, q, delivered, groupOf, append } = await start(t);
   const calls = world.record(
     (packet) => packet.kind === "request" && packet.frame.kind === "call" && packet.frame.machine === KEYSPACE_MACHINE,
@@ -230,7 +230,7 @@ test("rule 68: a late copy of a batch is refused", async (t) => {
   assert.ok((await queryGroup(q, group, { kind: "status" }, {})).isEntangled, "a backup must pause the group");
 });
 
-test("rule 70: an append stays pending while the standby lacks its entry", async (t) => {
+test("rule 74: an append stays pending while the standby lacks its entry", async (t) => {
   const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 1], machines: [plain] });
   const q = sites.connect(sites.east);
   const countPending = async () => (await queryEffects(q, 1, { kind: "finished", ids: [] }, {})).pending;

@@ -137,7 +137,7 @@ const appendOf = (from: string, log: string, bytes = NO_BYTES) => ({
   bytes,
 });
 
-test("rule 71: the rooms of a group share 100,000 appends to a log, and timers and deliveries get as many again", () => {
+test("rule 75: the rooms of a group share 100,000 appends to a log, and timers and deliveries get as many again", () => {
   const { machine, during, add, isFull } = start();
   const isLogFull = (isTimer: boolean) => machine.isFull([appendOf("other", "feed")], isTimer);
   const levels = [99_999, 1, 100_000].map((count) => {
@@ -153,7 +153,7 @@ test("rule 71: the rooms of a group share 100,000 appends to a log, and timers a
   assert.equal(isFull("a", "b"), false, "appends take no space from other effects");
 });
 
-test("rule 71: the appends to one log may have 32 MiB, and those to all logs 128 MiB", () => {
+test("rule 75: the appends to one log may have 32 MiB, and those to all logs 128 MiB", () => {
   const { machine, add } = start();
   const fullLogs = ["a", "b", "c", "d"].map((log) => {
     add(32, () => appendOf("a", log, MEBIBYTE));

@@ -237,7 +237,7 @@ test("only the built-in machine takes a command for a delivery", () => {
   assert.equal(decodeCbor(other.send("imitation", encodeCbor(delivery)).bytes), "own");
 });
 
-test("rule 69: a failover reuses no id, even if the ids have run far ahead of the revision", () => {
+test("rule 73: a failover reuses no id, even if the ids have run far ahead of the revision", () => {
   const group = new MailGroup();
   const [{ machine }] = machinesOf(group.composite).all.filter(
     ({ definition }) => definition.name === "quorate.effects",
@@ -252,7 +252,7 @@ test("rule 69: a failover reuses no id, even if the ids have run far ahead of th
   assert.ok(group.effects().effects[0]!.id > lastId + REVISION_JUMP);
 });
 
-test("rule 67: a restored group has the appends of all its rooms in one channel, in their order", () => {
+test("rule 71: a restored group has the appends of all its rooms in one channel, in their order", () => {
   const group = new MailGroup();
   for (const key of ["a", "b", "a"]) group.call(key, { append: [key] });
   group.restart();

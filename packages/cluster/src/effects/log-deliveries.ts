@@ -25,7 +25,7 @@ const PASSING = ["backup-pause", "cursor-moved", "log-ends-earlier"] as const;
 
 type Outcome = "done" | QuorateError;
 
-/** Delivers the appends of one group to their logs (rules 67 to 70). */
+/** Delivers the appends of one group to their logs (rules 71 to 74). */
 export class LogDeliveries {
   readonly #replica: Replica;
   readonly #options: CallOptions;

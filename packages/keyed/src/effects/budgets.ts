@@ -26,7 +26,7 @@ interface Account {
 
 const NOTHING: Readonly<Account> = { effects: 0, bytes: 0, barriers: 0 };
 
-/** Counts the pending effects of a log by sender, target and exchange (rules 51 and 52), and appends apart (rule 71). */
+/** Counts the pending effects of a log by sender, target and exchange (rules 51 and 52), and appends apart (rule 75). */
 export class Budgets {
   readonly #total: Account = { ...NOTHING };
   readonly #senders = new Map<string, Account>();

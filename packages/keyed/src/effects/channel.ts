@@ -19,7 +19,7 @@ export interface Channel {
 /** A busy sender asks for the same route again and again. */
 let lastShared = { route: "", name: "" };
 
-/** Returns the name of the channel in which an effect waits. All appends of a group to one log share one (rule 67). */
+/** Returns the name of the channel in which an effect waits. All appends of a group to one log share one (rule 71). */
 export function channelNameOf({ channel: route }: { readonly channel: string }): string {
   if (route === lastShared.route) return lastShared.name;
   if (!route.includes(LOG)) return route;

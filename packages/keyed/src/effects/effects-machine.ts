@@ -97,7 +97,7 @@ const pendingCodec = messageCodec(pendingField);
 const luggageCodec = tupleCodec(checkTuple(checkGroup, checkLastIds, checkSources));
 const nothing = tupleCodec(checkNull);
 
-/** Keeps the effects that a log has sent, and applies those that it receives (rules 47 to 52, and 67). */
+/** Keeps the effects that a log has sent, and applies those that it receives (rules 47 to 52, and 71). */
 export function effectsMachine(options: EffectsOptions): MachineDefinition<EffectsShape> {
   return {
     name: EFFECTS_MACHINE,
@@ -159,7 +159,7 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
       this.#outbox.channelFor({ channel }),
     );
     const delivery = isTimer ? null : this.#delivery;
-    // A log waits for no delivery, so a delivery can wait for a log without a deadlock (rule 71).
+    // A log waits for no delivery, so a delivery can wait for a log without a deadlock (rule 75).
     const logLoadMax = isTimer || delivery !== null ? TIMER_LOAD : 1;
     if (all.some((channel) => channel.machine === LOG && budgets.loadOf(channel) >= logLoadMax)) return true;
     const channels = all.filter(({ machine }) => machine !== LOG);

@@ -82,7 +82,7 @@ export interface EffectOutbox {
   /** Returns what must move with the rooms of a span (rule 49). */
   pack(machine: string, span: Span): Uint8Array;
   unpack(luggage: Uint8Array, revision: number): void;
-  /** Called after a loss of entries. Ids may run ahead of the revision, so its jump alone could reuse them (rule 69). */
+  /** Called after a loss of entries. Ids may run ahead of the revision, so its jump alone could reuse them (rule 73). */
   skipLostIds(): void;
 }
 

@@ -75,7 +75,7 @@ const LOG_RULES = {
   refusesInexactJobs: { since: 11 },
   /** The text of a refusal ends with the code and data that `refuse` got. */
   refusalsHaveCodes: { since: 11 },
-  /** `room.append` works, and a loss of entries raises the ids of effects (rules 67 and 69). */
+  /** `room.append` works, and a loss of entries raises the ids of effects (rules 71 and 73). */
   appendsToLogs: { since: 11 },
   /** All nodes can issue passes, so the workers of actors demand them (actor rule 9). Only the main group's version counts. */
   actorsNeedPasses: { since: 11 },

@@ -1,5 +1,5 @@
 /**
- * Appends the effects of one group to one log, for the leader of that group (rules 68 and 69).
+ * Appends the effects of one group to one log, for the leader of that group (rules 72 and 73).
  *
  * 1. It reads the group's cursor in the log, unless it knows it from its last batch.
  * 2. It leaves out the effects up to the cursor, and sends the others as a pipeline of batches.

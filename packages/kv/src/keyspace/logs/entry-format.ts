@@ -90,7 +90,7 @@ export function readReceipt(receipt: Uint8Array, entry: Uint8Array): { index: nu
   return { index: view.getFloat64(0), isSame: view.getUint32(CHECKSUM_OFFSET) === crc32c(entry) >>> 0 };
 }
 
-/** Has the id of the last effect of a group that the log has taken (rule 68). It too lies above all entries. */
+/** Has the id of the last effect of a group that the log has taken (rule 72). It too lies above all entries. */
 export function cursorKey(group: number): string {
   return `from/${group}`;
 }

@@ -57,7 +57,7 @@ export interface AppendLatched extends Omit<AppendIf, "kind"> {
   readonly setsLatch: boolean;
 }
 
-/** Appends the effects of a group, and advances its cursor (rule 68). Without entries, it uses only the cursor. */
+/** Appends the effects of a group, and advances its cursor (rule 72). Without entries, it uses only the cursor. */
 export interface AppendEffects extends Omit<AppendEntries, "kind"> {
   readonly kind: "appendEffects";
   readonly source: number;

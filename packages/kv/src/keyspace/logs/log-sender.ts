@@ -79,7 +79,7 @@ export class LogSender {
     }
   }
 
-  /** Returns the index of the last new entry; null if no single group has the keys (rule 68). */
+  /** Returns the index of the last new entry; null if no single group has the keys (rule 72). */
   async appendEffects(
     { name }: Place,
     known: number,

@@ -167,7 +167,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   #planAppend(command: Append, at: At): ReturnType<typeof planAppend> {
-    // The source may be frozen already, so the backup could have an entry without its cause (rule 70).
+    // The source may be frozen already, so the backup could have an entry without its cause (rule 74).
     if (command.kind === "appendEffects" && (this.#context.ranges?.pauses?.size ?? 0) > 0)
       notReady(INNER_WORDS["backup-pause"]);
     return planAppend(this.#store, command, at.revision);
