@@ -26,10 +26,6 @@ test("every scenario illustrates something on the page on the protocol", () => {
 
 test("the page states every rule, by its number and in order", () => {
   const stated = [...page.matchAll(/^(\d+)\. \*\*/gm)].map((match) => Number(match[1]));
-  assert.ok(stated.length >= 27, `${stated.length} rules`);
-  // Rules 30 to 58 are on other pages.
-  assert.deepEqual(
-    stated,
-    stated.map((_, index) => (index < 29 ? index + 1 : index + 30)),
-  );
+  // The numbers between are on other pages.
+  assert.deepEqual(stated, [...Array.from({ length: 29 }, (_, index) => index + 1), 59, 60, 61, 67, 68]);
 });
