@@ -47,6 +47,7 @@ export interface MemoryReplicaContext {
 
 export class MemoryReplica implements Replica, Listener {
   readonly group: number;
+  readonly applied = { find: () => this.#context.store.composite };
   readonly #context: MemoryReplicaContext;
   readonly #node: number;
   readonly #openedMs: number;
@@ -73,7 +74,9 @@ export class MemoryReplica implements Replica, Listener {
     this.#node = sender.node;
     this.#openedMs = clock.nowMs();
     this.#requests = new PendingRequests(callbacks);
-    this.#batcher = new Batcher(limits, clock);
+    this.#batcher = new Batcher(limits, clock, undefined, () =>
+      store.composite.needsDates === true ? Math.floor(clock.wallMs()) : undefined,
+    );
     this.#watches = new Watches(group, limits, callbacks, store as never);
     const shared = { group, callbacks, composite: () => store.composite, leader: () => this.leader };
     this.#reads = new Reads({
