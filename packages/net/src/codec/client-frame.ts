@@ -240,25 +240,29 @@ function readId(item: Item): number {
   return expectInt(item[1], 1, Number.MAX_SAFE_INTEGER);
 }
 
-function decodeClientItem(item: Item, { group, passOn }: Route): ClientFrame {
+function decodeCall(item: Item, { group, passOn }: Route): CallFrame {
+  checkItemSize(item, 7);
+  const call: Writable<Extract<ClientFrame, { kind: "call" }>> = {
+    kind: "call",
+    id: readId(item),
+    group,
+    passOn,
+    session: readNatural(item[2]),
+    number: expectInt(item[3], 1, Number.MAX_SAFE_INTEGER),
+    releasedTo: readNatural(item[4]),
+    machine: readText(item[5]),
+    command: expectBytes(item[6]),
+  };
+  if (item[0] === ClientTag.patientCall) call.isPatient = true;
+  return call;
+}
+
+function decodeClientItem(item: Item, route: Route): ClientFrame {
+  const { group, passOn } = route;
   switch (item[0]) {
     case ClientTag.call:
-    case ClientTag.patientCall: {
-      checkItemSize(item, 7);
-      const call: Writable<Extract<ClientFrame, { kind: "call" }>> = {
-        kind: "call",
-        id: readId(item),
-        group,
-        passOn,
-        session: readNatural(item[2]),
-        number: expectInt(item[3], 1, Number.MAX_SAFE_INTEGER),
-        releasedTo: readNatural(item[4]),
-        machine: readText(item[5]),
-        command: expectBytes(item[6]),
-      };
-      if (item[0] === ClientTag.patientCall) call.isPatient = true;
-      return call;
-    }
+    case ClientTag.patientCall:
+      return decodeCall(item, route);
     case ClientTag.read:
       checkItemSize(item, 6);
       return {
