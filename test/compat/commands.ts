@@ -8,10 +8,10 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import * as app from "@quorate/app";
 import * as catalogPackage from "@quorate/catalog";
+import * as keyedPackage from "@quorate/keyed";
 import * as kvPackage from "@quorate/kv";
 import { encodeEntry } from "@quorate/kv";
 import * as lockPackage from "@quorate/lock";
-import * as machinePackage from "@quorate/machine";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
 import { ROOT } from "./releases.ts";
@@ -43,7 +43,8 @@ export const MACHINES: Readonly<Record<string, Definition>> = machinesOf({
   catalog: catalogPackage,
   kv: kvPackage,
   lock: lockPackage,
-  machine: machinePackage,
+  // The last release has these machines in the package `machine`.
+  machine: keyedPackage,
 });
 
 /** Returns the command as a replica sees it; null if the machine does not take it. */

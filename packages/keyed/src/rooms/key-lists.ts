@@ -3,7 +3,7 @@ import type { KeyedOutdatedAnswer, KeyedOutdatedQuery, StoppedTimersAnswer, Stop
 import type { KeyStates } from "./key-states.ts";
 import type { StoredKey } from "./stored-key.ts";
 import { countKeysBelow } from "./upgrade-proofs.ts";
-import { RESULT_VERSION } from "./room-first-calls.ts";
+import { RESULT_VERSION } from "./hidden-rows.ts";
 
 /** These keep one query short, and the command that converts its keys. */
 const SCANNED_KEYS_MAX = 20_000;

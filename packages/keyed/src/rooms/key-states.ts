@@ -6,7 +6,7 @@ import { decodeRoomRow, roomMemoryOf } from "./room-rows.ts";
 import { SliceLoader } from "./slice-loader.ts";
 import type { StateCells } from "./state-cells.ts";
 import { type KeyFacts, type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
-import { RESULT_VERSION, withoutResultRows } from "./room-first-calls.ts";
+import { RESULT_VERSION, withoutResultRows } from "./hidden-rows.ts";
 
 /**
  * Maximum number of timers that fire in one clock step. The others fire in later clock steps, or

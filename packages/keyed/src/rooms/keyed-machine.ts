@@ -79,7 +79,8 @@ import {
   type Upgrader,
 } from "./upgrade-proofs.ts";
 import { DEPLOYED_RESULTS, REDUCER_RESULTS, type ResultRows } from "./result-rows.ts";
-import { RESULT_VERSION, RoomFirstCalls } from "./room-first-calls.ts";
+import { RESULT_VERSION } from "./hidden-rows.ts";
+import { RoomFirstCalls } from "./room-first-calls.ts";
 
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));

@@ -3,16 +3,13 @@
  *
  * Invariant: such a row has `RESULT_VERSION`. So it is never outdated, and no code of the reducer gets it.
  */
-import { type At, type FirstCall, type FirstCalls, SEALED_STATES, VERSION_MAX } from "@quorate/machine";
+import { type At, type FirstCall, type FirstCalls, SEALED_STATES } from "@quorate/machine";
+import { RESULT_VERSION } from "./hidden-rows.ts";
 import type { KeyStates } from "./key-states.ts";
 import { REDUCER_RESULTS, type ResultUsage, type StoredResult } from "./result-rows.ts";
 import { NO_EXTRAS } from "./room-extras.ts";
 import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 
-export const RESULT_VERSION: number = VERSION_MAX + 1;
-
-/** The lowest key above all result rows, whose prefix ends in "/". */
-const RESULTS_END = `${REDUCER_RESULTS.prefix.slice(0, -1)}0`;
 /** No call has this checksum, so the log refuses a key whose row is taken by another one. */
 const COLLISION: FirstCall = ["", new Uint8Array(0)];
 
@@ -58,18 +55,6 @@ export class RoomFirstCalls<State> implements FirstCalls {
   #read(stored: StoredKey<State> | undefined): unknown {
     return stored?.version === RESULT_VERSION ? this.#states.cells.peek(stored) : undefined;
   }
-}
-
-/** Yields what `from` yields from `first` on, but jumps over the result rows, of which there may be millions. */
-export function* withoutResultRows<Row extends { readonly key: string }>(
-  from: (first: string) => Iterable<Row>,
-  first: string,
-): Generator<Row> {
-  for (const row of first < REDUCER_RESULTS.prefix ? from(first) : []) {
-    if (row.key >= REDUCER_RESULTS.prefix) break;
-    yield row;
-  }
-  yield* from(first < RESULTS_END ? RESULTS_END : first);
 }
 
 function nameCall(room: string, key: string): string {

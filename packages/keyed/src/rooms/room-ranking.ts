@@ -1,6 +1,6 @@
 import type { FullKeyedShape } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
-import { withoutResultRows } from "./room-first-calls.ts";
+import { withoutResultRows } from "./hidden-rows.ts";
 
 type AnyShape = FullKeyedShape<unknown, unknown, unknown, unknown, unknown>;
 export type RankingQuery = Extract<AnyShape["query"], { kind: "ranking" }>;
