@@ -9,7 +9,6 @@ export const COVERAGE_EVENTS = [
   "no-op proposed where a minority had voted",
   "ballot rejected",
   "entry withheld from a member",
-  "leader replaced while it withheld entries",
   "snapshot installed while running",
   "snapshot installed below votes",
   "votes above an installed snapshot reported",

@@ -144,6 +144,16 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     seconds: 2,
     weight: 3,
   },
+  // Only a lone caller without pauses makes a leader thrifty.
+  "entry withheld from a member": {
+    ...QUIET,
+    ...THREE_VOTERS,
+    kinds: ["leader-crash", "leader-crash", "isolate", "disk-stall"],
+    thinkMs: 2,
+    keyedClients: 0,
+    gapMs: 400,
+    seconds: 2,
+  },
   "members changed": {
     ...BUSY,
     ...THREE_VOTERS,

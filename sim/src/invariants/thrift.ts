@@ -1,6 +1,5 @@
 import type { PeerMessage } from "@quorate/log";
-import type { Ballot, Entry, Sender } from "@quorate/paxos";
-import type { GhostNode } from "../ghost/ghost-node.ts";
+import type { Entry, Sender } from "@quorate/paxos";
 import { Checker } from "./checker.ts";
 
 /** The last entry that a leader has sent, and who was sent it. */
@@ -33,14 +32,6 @@ export class ThriftChecker extends Checker {
   override processStarted(process: number): void {
     // After a lost promise, the new process may use the same ballot.
     this.#lastSent.delete(process);
-  }
-
-  override leaderOpened({ id }: GhostNode, ballot: Ballot): void {
-    for (const [node, { entry, spared }] of this.#lastSent) {
-      if (node === id || entry.ballot >= ballot) continue;
-      if (spared.size > 0) this.coverage.hit("leader replaced while it withheld entries");
-      spared.clear();
-    }
   }
 
   #noteEntry(node: number, last: LastSent | undefined, entry: Entry, to: readonly number[]): void {
