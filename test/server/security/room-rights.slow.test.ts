@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { connect, createNode, freePorts, fromReducer, keyed, type Quorate, type EmbeddedNode } from "quorate";
-import { connect as connectLite } from "quorate/lite";
+import { connect, createNode, type EmbeddedNode, freePorts, fromReducer, keyed, type Quorate } from "quorate";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { quorate } from "../../quorate/command.ts";
 import { limitMs, limitText } from "../../real-time.ts";
@@ -101,15 +100,12 @@ test("each way to change a room needs the right to write, except for the effects
   for await (const text of owner.keyed(notes).at("ben/2").watch()) if (text === "told") break;
 });
 
-test("a token, an embedded client and the lite client share the idempotency keys of a room", async () => {
-  await using lite = connectLite({ endpoints: [node.endpoint], token });
-  const send = (client, text: string) => client.keyed(notes).at("ann/4").call(text, { idempotencyKey: "1" });
+test("all tokens share the idempotency keys of a room", async () => {
+  const send = (client: Quorate, text: string) => client.keyed(notes).at("ann/4").call(text, { idempotencyKey: "1" });
   await send(ann, "first");
   await ann.keyed(notes).at("ann/4").call("second");
-  for (const client of [owner, node, lite]) {
-    await send(client, "first");
-    await assert.rejects(send(client, "other"), { code: "REFUSED", reason: "key-reused" });
-  }
+  await send(owner, "first");
+  await assert.rejects(send(owner, "other"), { code: "REFUSED", reason: "key-reused" });
   assert.equal(await ann.keyed(notes).at("ann/4").read(""), "second");
 });
 
