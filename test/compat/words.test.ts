@@ -92,6 +92,8 @@ test("the orders and notes of releases are understood", () => {
 
 test("the refusals and aborts of releases are understood", () => {
   assert.deepEqual(INNER_WORDS, {
+    "backup-pause": "the group is paused for a backup",
+    "cursor-moved": "the log has taken other effects of this group meanwhile",
     "log-ends-earlier": "the log ends before entry",
     "no-version": "the command needs version Infinity",
     "needs-transaction": "the tenant needs a transaction",
@@ -126,6 +128,7 @@ test("no other file searches a message, unless it comes from another program", (
     "base/src/resource-failure.ts", // V8
     "base/src/text/hide-credentials.ts", // URLs that any program may have quoted
     "cli/src/shared/load-machines.ts", // Node.js
+    "machine/src/contract/refusal-text.ts", // the user's own refusal
     "quorate/src/machine-suite/subject.ts", // V8
     "sdk/src/app/room-errors.ts", // the user's own refusal
     "sdk/src/stores/shared/halts.ts", // database drivers

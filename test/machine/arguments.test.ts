@@ -22,7 +22,7 @@ class Bank {
 for (const [what, call, message] of [
   ["a reducer's own member", () => fromReducer({ ...base, fee: 2 }), /without "fee".*instance of a class/],
   ["a misspelt member of a class", () => fromReducer(Object.assign(new Bank(), { qeury() {} })), /place of "query"/],
-  ["a reducer without apply", () => fromReducer({ ...base, apply: undefined }), /apply is a function/],
+  ["a reducer without apply", () => fromReducer({ ...base, apply: undefined }), /needs "commands" or "apply"/],
   ["a reducer without a state", () => fromReducer({ name: "a", version: 1, apply: base.apply }), /needs "initial"/],
   ["a timer without a time", () => fromReducer({ ...base, timer: { fire: (state) => state } }), /never fire/],
   ["a second argument of fromReducer", () => fromReducer(base, { keyed: true }), /further argument/],

@@ -94,7 +94,7 @@ export function startReplica({
     group: 1,
     node,
     incarnation: 7,
-    clock: { nowMs: () => world.nowMs, after: () => nothing },
+    clock: { nowMs: () => world.nowMs, wallMs: () => world.nowMs, after: () => nothing },
     limits: { ...LOG_LIMITS, ...limits },
     callbacks: new CallbackQueue(nothing),
     log: {

@@ -6,7 +6,6 @@ import {
   QuorateError,
   type Reason,
   reasonOfUnknown,
-  REFUSAL_MARK,
   SETTLE_HINT,
 } from "@quorate/base";
 import { machineNameOf, reasonInMessage, refusedError } from "@quorate/machine";
@@ -59,7 +58,7 @@ export function refusalError(request: Request, frame: ErrorFrame): QuorateError 
   const code = frame.code as Code;
   // The stored result for an unknown machine does not name it.
   const reason = code === "UNKNOWN_MACHINE" ? reasonOfUnknown(machineNameOf(request.content.machine)) : frame.reason;
-  if (code === "REFUSED" && !frame.settled && frame.message.startsWith(REFUSAL_MARK))
+  if (code === "REFUSED" && request.content.kind === "read")
     return refusedError(reasonInMessage(frame.message), request.describe(), "not-applied", {});
   if (!frame.settled) {
     const outcome = code === "MACHINE_FAULT" && request.content.kind === "call" ? "applied" : "not-applied";

@@ -156,8 +156,8 @@ export const standbyBugs: readonly Mutant[] = [
     ["B4", "C2"],
     [
       "paxos/src/leader/leadership.ts",
-      "      if (\n        !core.learner.quorum.isAcceptQuorum(",
-      "      if (\n        (core.learner.pendingTakeover === null || accepts.watermarkOf(core.config.self, core.config.incarnation) < slot) &&\n        !core.learner.quorum.isAcceptQuorum(",
+      "!quorum.isAcceptQuorum(votedBy)",
+      "(core.learner.pendingTakeover === null || accepts.watermarkOf(core.config.self, core.config.incarnation) < slot) && !quorum.isAcceptQuorum(votedBy)",
     ],
   ),
   bug(

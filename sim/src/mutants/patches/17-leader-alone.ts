@@ -9,9 +9,9 @@ export const leaderAlone: readonly Mutant[] = [
     patches: [
       {
         file: "packages/paxos/src/leader/leadership.ts",
-        anchor: "      if (\n        !core.learner.quorum.isAcceptQuorum(",
+        anchor: "!quorum.isAcceptQuorum(votedBy)",
         replacement:
-          "      if (\n        this.heartbeatRounds.isQuorumResponding() &&\n        !core.learner.quorum.isAcceptQuorum(",
+          "this.heartbeatRounds.isQuorumResponding() && !quorum.isAcceptQuorum(votedBy)",
       },
     ],
     expects: ["C2", "J1"],
