@@ -132,3 +132,18 @@ test("a change of leader submits the deferred claims, before a relayed call can 
   changeLeader(2);
   assert.equal(submitted.length, 2);
 });
+
+test("a patient claim that repeats the number of another machine's call gets that call's reply", () => {
+  const stored = { bytes: Uint8Array.of(0xf6), revision: 1, logTimeMs: 0 };
+  const replica = {
+    submit: (...[, , , , done]: Parameters<ServedReplica["submit"]>) => done(null, stored),
+    followLeader: () => undefined,
+  };
+  const served = patientClaims(new TestClock()).serve!({ group: 1 } as never, replica as never);
+  const fields = { claim: 1, wants: [want("a")], wait: true, delayMs: 0, sessionTtlMs: 1_000, value: new Uint8Array() };
+  const request = { session: 1, number: 1, isPatient: true };
+  const replies: Reply[] = [];
+  const command = lockMachine.codecs.command.encode({ kind: "acquire", ...fields });
+  served.submit(request, 0, "lock", command, (_, reply) => replies.push(reply));
+  assert.deepEqual(replies, [stored]);
+});

@@ -81,8 +81,8 @@ class PatientClaims {
 
   #awaitingGrant(command: Uint8Array, done: Done<Reply>): Done<Reply> {
     return (error, reply) => {
-      const result = error === null ? codecs.result.decode(reply.bytes) : null;
-      if (result?.kind !== "claim" || result.status.state !== "queued") return done(error, reply);
+      const result = error === null ? findQueuedClaim(reply.bytes) : null;
+      if (result === null) return done(error, reply);
       const wants = findWants(command) ?? [];
       this.#countAwaited(wants, 1);
       const awaited = new AwaitedClaim(this.#clock, result, reply, (lastReply) => {
@@ -111,6 +111,16 @@ function findWants(bytes: Uint8Array): readonly Want[] | null {
     return command.kind === "acquire" && command.wait ? command.wants : null;
   } catch {
     // The log refuses it, and tells its caller why.
+    return null;
+  }
+}
+
+function findQueuedClaim(bytes: Uint8Array): ClaimResult | null {
+  try {
+    const result = codecs.result.decode(bytes);
+    return result.kind === "claim" && result.status.state === "queued" ? result : null;
+  } catch {
+    // A faulty client has reused a request number, so this is the stored result of another machine.
     return null;
   }
 }
