@@ -13,13 +13,13 @@ export const APPENDS: readonly Removal[] = [
   ]),
   removal(72, "a log takes a batch whatever its cursor is", TEST, [
     "kv/src/keyspace/logs/log-commands.ts",
-    "decodeMark(store.get(key)?.value) !== cursor",
-    "decodeMark(store.get(key)?.value) < Math.min(0, cursor)",
+    "decodeCursor(store.get(key)?.value) !== cursor",
+    "decodeCursor(store.get(key)?.value) < Math.min(0, cursor)",
   ]),
   removal(73, "a leader trusts the cursor of another cluster", TEST, [
     APPENDER,
-    "isRead && cursor >=",
-    "isRead && cursor < 0 && cursor >=",
+    "isForeign = cursor >=",
+    "isForeign = cursor < 0 && cursor >=",
   ]),
   removal(73, "a group reuses the ids of lost effects", "test/keyed/effects/effects-machine.test.ts", [
     "keyed/src/effects/effects-machine.ts",

@@ -65,6 +65,7 @@ export { RecordSender } from "./keyspace/tables/record-sender.ts";
 export { describeDuplicate, namePlace, showKey } from "./keyspace/tables/words.ts";
 export {
   cursorKey,
+  decodeCursor,
   decodeEntry,
   decodeMark,
   encodeEntry,

@@ -200,6 +200,26 @@ test("rule 73: the cursor in a log that was copied from another cluster swallows
   assert.deepEqual(await delivered(), [1, 2]);
 });
 
+test("a cursor that is no id of an effect holds up no append", async (t) => {
+  const { q, delivered, append } = await start(t);
+  for (const [round, cursor] of [NaN, -1, 0.5, 1e200].entries()) {
+    await q.keyspace("log.feed").put(cursorKey(1), encodeMark(cursor));
+    await append(round);
+    assert.deepEqual(await delivered(), numbers(0, round + 1));
+  }
+});
+
+test("appends that a log loses before they are finished are sent again", async (t) => {
+  const { world, q, feed, delivered, append } = await start(t);
+  await callEffects(q, 1, { kind: "pause", id: "unfinished", ttlMs: 10_000 }, {});
+  await append(1);
+  await world.until(async () => (await feed.end()).index === 1);
+  for (const key of [entryKey(1), cursorKey(1)]) await q.keyspace("log.feed").delete(key);
+  await world.sleep(500);
+  await callEffects(q, 1, { kind: "resume", id: "unfinished" }, {});
+  assert.deepEqual(await delivered(), [1]);
+});
+
 test("rule 74: a group that is paused for a backup takes no appends, by command or by transaction", async (t) => {
   const { cluster, world, q, feed, list, delivered, groupOf, append } = await start(t);
   const from = await groupOf(entryKey(1));

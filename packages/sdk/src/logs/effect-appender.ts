@@ -1,7 +1,7 @@
 /**
  * Appends the effects of one group to one log, for the leader of that group (rules 72 and 73).
  *
- * 1. It reads the group's cursor in the log, unless it knows it from its last batch.
+ * 1. It reads the group's cursor in the log, unless its last batch has left it below these effects.
  * 2. It leaves out the effects up to the cursor, and sends the others as a pipeline of batches.
  * 3. Each batch advances the cursor by a compare-and-set, so the log takes it only directly after the one before.
  * 4. If no single group has the end of the log and the cursor, each batch is a transaction.
@@ -9,7 +9,7 @@
  * Invariant: safety depends on nothing that it remembers. A wrong cursor or end only makes the log refuse.
  */
 import { Knob, QuorateError } from "@quorate/base";
-import { APPENDED_ENTRIES_MAX, type CursorChange, cursorKey, decodeMark, encodeEntry } from "@quorate/kv";
+import { APPENDED_ENTRIES_MAX, type CursorChange, cursorKey, decodeCursor, encodeEntry } from "@quorate/kv";
 import type { CallOptions, PlannedCommand } from "@quorate/machine";
 import { isTooLarge } from "./failures.ts";
 import { storedLogOf } from "./log-methods.ts";
@@ -60,11 +60,12 @@ export class EffectAppender {
     options: CallOptions,
   ): Promise<EffectProgress> {
     const log = storedLogOf(replicated);
-    const isRead = this.#cursor === null;
-    const cursor = this.#cursor ?? (await this.#read(log, options));
+    // A remembered cursor must not finish an effect, because the log may have lost entries since.
+    const remembered = this.#cursor !== null && this.#cursor < effects[0]!.id ? this.#cursor : null;
+    const cursor = remembered ?? (await this.#read(log, options));
     this.#cursor = null;
     // The log may have been copied from another cluster. Its cursor then says nothing about these effects.
-    const isForeign = isRead && cursor >= effects[0]!.id && !(await hasUsed(cursor));
+    const isForeign = cursor >= effects[0]!.id && !(await hasUsed(cursor));
     let doneTo = isForeign ? 0 : cursor;
     const batches = this.#divide(
       effects.filter(({ id }) => id > doneTo),
@@ -86,7 +87,7 @@ export class EffectAppender {
   async #read(log: StoredLog, options: CallOptions): Promise<number> {
     const [stored, end] = await Promise.all([log.keys.get(cursorKey(this.#source), options), log.end(options)]);
     this.#known = end.index;
-    return decodeMark(stored?.value);
+    return decodeCursor(stored?.value);
   }
 
   #divide(effects: readonly AppendEffect[], cursor: number): readonly Batch[] {

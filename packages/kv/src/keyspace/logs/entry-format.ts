@@ -106,3 +106,9 @@ export function encodeMark(number: number): Uint8Array {
 export function decodeMark(bytes: Uint8Array | undefined): number {
   return bytes?.length === NUMBER_BYTES ? new DataView(bytes.buffer, bytes.byteOffset).getFloat64(0) : 0;
 }
+
+/** Returns 0 for a number that is not the id of an effect. No command could name it, so it would block all appends. */
+export function decodeCursor(bytes: Uint8Array | undefined): number {
+  const id = decodeMark(bytes);
+  return Number.isSafeInteger(id) && id > 0 ? id : 0;
+}

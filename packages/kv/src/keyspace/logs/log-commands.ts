@@ -14,6 +14,7 @@ import type { Store } from "../../machine/store.ts";
 import { KEYSPACE_NAME_LENGTH_MAX, parseRoutingKey, spanOfRange, tenantSpanOf } from "../routing.ts";
 import {
   cursorKey,
+  decodeCursor,
   decodeMark,
   encodeMark,
   encodeReceipt,
@@ -184,7 +185,7 @@ function planReceipts(
 
 function planCursor(store: Store, { prefix, source, cursor, nextCursor }: AppendEffects): Put {
   const key = prefix + cursorKey(source);
-  if (decodeMark(store.get(key)?.value) !== cursor) refuse(INNER_WORDS["cursor-moved"]);
+  if (decodeCursor(store.get(key)?.value) !== cursor) refuse(INNER_WORDS["cursor-moved"]);
   return { kind: "put", key, value: encodeMark(nextCursor), flags: 0, ttlMs: 0 };
 }
 
