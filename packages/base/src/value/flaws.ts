@@ -1,5 +1,6 @@
 /** The rules for values that can be encoded. Each function looks at one value, not at its parts. */
 import { isPersistentMap } from "./map-brand.ts";
+import { builtInPrototypeOf } from "./parts.ts";
 import { isDatePrototype } from "./special-value.ts";
 
 /** Maximum nesting depth of containers. Deeper values are refused before they can exhaust the stack. */
@@ -64,7 +65,8 @@ export function flawOfObject(value: object): string | null {
     const isVisible = Object.getOwnPropertyNames(value).length === keyCount && !hasSymbols;
     return isVisible ? null : "an object with symbols, or with properties that are not enumerable";
   }
-  if (prototype !== Map.prototype && prototype !== Set.prototype && !isDatePrototype(prototype))
+  const builtIn = builtInPrototypeOf(prototype);
+  if (builtIn !== Map.prototype && builtIn !== Set.prototype && !isDatePrototype(prototype))
     return describeUnsupported(value);
   if (keyCount > 0 || hasSymbols) return `${describe(value)} with properties of its own`;
   return isDatePrototype(prototype) && Number.isNaN((value as Date).getTime()) ? "an invalid Date" : null;

@@ -7,6 +7,14 @@ export function isObject(value: unknown): value is object {
   return typeof value === "object" && value !== null;
 }
 
+/** The prototype of the view of a `Map` or `Set` has the built-in one under this key. */
+export const BUILT_IN_PROTOTYPE: unique symbol = /* @__PURE__ */ Symbol.for("quorate.built-in-prototype");
+
+/** Returns the built-in prototype for that of a view, and any other prototype itself. */
+export function builtInPrototypeOf(prototype: unknown): unknown {
+  return (prototype as { readonly [BUILT_IN_PROTOTYPE]?: unknown } | null)?.[BUILT_IN_PROTOTYPE] ?? prototype;
+}
+
 /** Returns a new list. A `Map` gives key and value in turn; dates and typed arrays have no parts. */
 export function partsOf(object: object): unknown[] {
   if (Array.isArray(object)) return copyList(object);

@@ -3,6 +3,7 @@ import { ignoreRejectionsIn } from "./stray-promises.ts";
 import { cannotEncode, flawOfObject, flawOfPrimitive, flawOfProperty, TYPED_ARRAYS, VALUE_DEPTH_MAX } from "./flaws.ts";
 import { freezeContainer } from "./freeze.ts";
 import { type AnyMap, isPersistentMap } from "./map-brand.ts";
+import { builtInPrototypeOf } from "./parts.ts";
 import { replaceBuffers } from "./replace-buffers.ts";
 import { prepareNumber, SpecialValue } from "./special-value.ts";
 import { unifyNans } from "./unify-nans.ts";
@@ -133,8 +134,9 @@ class Preparation {
     if (prototype === Array.prototype) return this.#visitArray(value as unknown[]);
     if (prototype === Object.prototype) return this.#visitPlain(value as Record<string, unknown>);
     if (ArrayBuffer.isView(value)) return this.#visitBytes(value, prototype);
-    if (prototype === Map.prototype) return this.#visitMap(value as Map<unknown, unknown>);
-    if (prototype === Set.prototype) return this.#visitSet(value as Set<unknown>);
+    const builtIn = builtInPrototypeOf(prototype);
+    if (builtIn === Map.prototype) return this.#visitMap(value as Map<unknown, unknown>);
+    if (builtIn === Set.prototype) return this.#visitSet(value as Set<unknown>);
     this.#addEncodedBytes(8);
     return new SpecialValue(value as Date);
   }

@@ -2,18 +2,19 @@
  * A view shows a frozen tree of objects, and throws at every attempt to change it. Freezing alone is not enough: outside
  * of strict mode, as in lodash, an assignment to a frozen object is ignored in silence.
  *
- * A view is a proxy. Its target is a frozen copy that holds the views of the parts, or the object itself if it has no such
- * parts. Dates and persistent maps refuse changes by themselves, so they need none.
+ * The view of an array or a plain object is a proxy. Its target is a frozen copy that holds the views of the parts, or the
+ * object itself if it has no such parts. The view of a `Map` or `Set` is a real one, whose prototype refuses assignments:
+ * lodash would clone a proxy as an empty collection. Dates and persistent maps refuse changes by themselves.
  *
  * A sealed object keeps its view. So a step pays only for the objects that the step before it has created.
  */
 import { noteMistake } from "../guards.ts";
 import { showData } from "./show-data.ts";
 import { freezeContainer } from "./freeze.ts";
-import { isObject, partsOf, withParts } from "./parts.ts";
-import { attachmentOf, attach, isSealed } from "./sealed.ts";
+import { BUILT_IN_PROTOTYPE, isObject, partsOf, withParts } from "./parts.ts";
+import { type Attachment, attachmentOf, attach, isSealed } from "./sealed.ts";
 
-/** Reading this key of a proxy gives the object that it shows. */
+/** Reading this key of a view gives the object that it shows. */
 const ORIGINAL = /* @__PURE__ */ Symbol.for("quorate.original");
 
 class ReadOnly implements ProxyHandler<object> {
@@ -29,9 +30,9 @@ class ReadOnly implements ProxyHandler<object> {
   get(target: object, key: string | symbol, receiver: unknown): unknown {
     if (key === ORIGINAL) return receiver === this.view ? this.original : undefined;
     const value = (target as Record<string | symbol, unknown>)[key];
-    if (typeof value !== "function" || key === "constructor" || !isCollection(target) || Object.hasOwn(target, key))
+    if (typeof value !== "function" || key === "constructor" || !Array.isArray(target) || Object.hasOwn(target, key))
       return value;
-    // The methods of maps and sets reject a proxy, and those of arrays would take many times as long.
+    // The methods of arrays would take many times as long on a proxy.
     return function (this: unknown, ...values: unknown[]): unknown {
       const isReading = this === receiver && key !== "valueOf";
       return Reflect.apply(value, isReading ? target : this, values) as unknown;
@@ -53,8 +54,35 @@ class ReadOnly implements ProxyHandler<object> {
   }
 }
 
-function isCollection(object: object): boolean {
-  return Array.isArray(object) || object instanceof Map || object instanceof Set;
+const originalCollections = /* @__PURE__ */ new WeakMap<object, object>();
+const mapViewPrototype = /* @__PURE__ */ createViewPrototype(Map);
+const setViewPrototype = /* @__PURE__ */ createViewPrototype(Set);
+
+/** It has all members of the built-in prototype, so only the assignment of a new property reaches the proxy behind it. */
+function createViewPrototype({ prototype }: { readonly prototype: object }): object {
+  const refusing = new Proxy(Object.create(prototype) as object, { set: (_target, key) => refuseChange(key) });
+  return Object.create(refusing, {
+    ...Object.getOwnPropertyDescriptors(prototype),
+    [BUILT_IN_PROTOTYPE]: { value: prototype },
+    [ORIGINAL]: {
+      get(this: object): object | undefined {
+        return originalCollections.get(this);
+      },
+    },
+  }) as object;
+}
+
+function showCollection(original: object, parts: unknown[]): Attachment {
+  const view = withParts(original, parts);
+  Object.setPrototypeOf(view, original instanceof Map ? mapViewPrototype : setViewPrototype);
+  freezeContainer(view);
+  originalCollections.set(view, original);
+  return { view, facts: 0 };
+}
+
+function showByProxy(original: object, target: object): Attachment {
+  if (!isSealed(target)) freezeContainer(target);
+  return new ReadOnly(original, target);
 }
 
 export function refuseChange(key: string | symbol): never {
@@ -68,7 +96,8 @@ export function refuseChange(key: string | symbol): never {
 export function viewOf(object: object): object {
   const known = attachmentOf(object);
   if (known !== null) return known.view;
-  if (!isCollection(object) && Object.getPrototypeOf(object) !== Object.prototype) {
+  const isCollection = object instanceof Map || object instanceof Set;
+  if (!isCollection && !Array.isArray(object) && Object.getPrototypeOf(object) !== Object.prototype) {
     if (!ArrayBuffer.isView(object)) freezeContainer(object);
     return object;
   }
@@ -80,9 +109,9 @@ export function viewOf(object: object): object {
     parts[index] = viewOf(part);
     hasViews ||= parts[index] !== part;
   }
-  const target = hasViews ? withParts(object, parts) : object;
-  if (!isSealed(target)) freezeContainer(target);
-  const holder = new ReadOnly(object, target);
+  const holder = isCollection
+    ? showCollection(object, parts)
+    : showByProxy(object, hasViews ? withParts(object, parts) : object);
   if (isSealed(object)) attach(object, holder);
   return holder.view;
 }
