@@ -32,7 +32,7 @@ function upgradedGroup(upgrade = addTen, { rooms = 2, session = 3 } = {}): Group
 /** Returns the warnings of a release that starts from the state of `group`, or the code of its refusal. */
 function start(group: Group, next) {
   try {
-    restored(compose([rangesMachine([]), next]), group.image());
+    restored(compose([rangesMachine([]), next], { group: group.id }), group.image());
     return next.keyMemory.takeWarnings().length === 0 ? "starts" : "warns";
   } catch (error) {
     return `${error.code} ${error.detail.version} ${error.detail.keys}`;
@@ -61,6 +61,19 @@ test("an upgrade that changes no sample must still exist, but a release needs no
     "LOG_OLDER 1 2",
   );
   assert.equal(start(upgradedGroup(null), release(2, 3)), "starts");
+});
+
+test("a release that keeps a step which reads the clock starts", () => {
+  const addDate = (state: number) => state + Date.now();
+  const group = new Group({
+    machines: [release(1, 3, addDate)],
+    versions: { session: 11, "quorate.ranges": 2, rooms: 1 },
+  });
+  group.call("1", 1);
+  group.log.pass(500);
+  group.activate({ rooms: 2 });
+  assert.equal(start(group, release(2, 3, addDate)), "starts");
+  assert.equal(start(group, release(2, 3, addTen)), "LOG_OLDER 1 1");
 });
 
 test("only the first eight rooms are samples", () => {

@@ -16,7 +16,7 @@
  * - No room is stored in a newer version than the one in force.
  * - A room is stored only once it is imported, or a command has changed its initial state.
  */
-import { cbor, checkBytes, checkList, checkTuple, sameBytes, guards } from "@quorate/base";
+import { cbor, checkBytes, checkList, checkTuple, type EntryTime, guards, sameBytes } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import {
   allKnown,
@@ -73,6 +73,7 @@ import {
   checkUpgradeProofs,
   findUnprovenKeys,
   neededProofs,
+  PROOF_TIME,
   proveUpgrades,
   requireUpgrades,
   type UpgradeProof,
@@ -495,9 +496,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return result;
   }
 
-  #upgradeState(timed: TimedState<State>, from: number, to: number): TimedState<State> {
+  #upgradeState(timed: TimedState<State>, from: number, to: number, time?: EntryTime): TimedState<State> {
     let converted = timed;
-    for (let version = from + 1; version <= to; version++) converted = this.#logic.upgrade(converted.state, version);
+    for (let version = from + 1; version <= to; version++)
+      converted = this.#logic.upgrade(converted.state, version, time);
     return converted;
   }
 
@@ -508,7 +510,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       versionMin,
       hasUpgrade,
       states: this.#states,
-      convert: (state, from, to) => this.#upgradeState({ state, dueMs: Infinity }, from, to).state,
+      convert: (state, from, to) => this.#upgradeState({ state, dueMs: Infinity }, from, to, PROOF_TIME).state,
     };
   }
 

@@ -1,3 +1,4 @@
+import type { EntryTime } from "@quorate/base";
 import type { At, Soon, TimedState, TimedStates } from "@quorate/machine";
 
 /**
@@ -23,8 +24,8 @@ export interface RoomLogic<State, Command, Result, Query, Answer> extends TimedS
   isSideRow?(key: string): boolean;
   handlesSessionEnd(version: number): boolean;
   sessionEnded(state: State, session: number, at: At, key: string): TimedState<State>;
-  /** Converts a state from the previous version to `version`. */
-  upgrade(state: State, version: number): TimedState<State>;
+  /** Converts a state from the previous version to `version`. The clocks show `time`, or else that of the entry. */
+  upgrade(state: State, version: number, time?: EntryTime): TimedState<State>;
   /** Returns the part of a state that an import stores and compares. By default, that is all of it. */
   toImport?(state: State): State;
 }

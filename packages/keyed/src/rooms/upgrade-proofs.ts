@@ -13,6 +13,7 @@ import {
   checkText,
   checkTuple,
   encodeWithMaps,
+  type EntryTime,
   QuorateError,
   xxh32,
 } from "@quorate/base";
@@ -22,6 +23,8 @@ import type { KeyStates } from "./key-states.ts";
 const SAMPLES_MAX = 8;
 /** Larger states are no samples. */
 const SAMPLE_BYTES_MAX = 64 << 10;
+/** What the clocks show while a proof is made or checked, because `upgrade` may store the date. Stored proofs depend on it. */
+export const PROOF_TIME: EntryTime = { dateMs: 1_800_000_000_000, logTimeMs: 0 };
 
 /** What the step to `version` did. The digests are those of states before and after it. */
 export type UpgradeProof = readonly [

@@ -76,8 +76,8 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   }
 
   /** Calls a function of the definition whose outcome all replicas must share. */
-  #call<T>(name: string, run: () => T): T {
-    return rulesOf(this.log.logVersion).guardsReducers ? guardCall(name, this.log.entryTime ?? NO_TIME, run) : run();
+  #call<T>(name: string, run: () => T, time: EntryTime = this.log.entryTime ?? NO_TIME): T {
+    return rulesOf(this.log.logVersion).guardsReducers ? guardCall(name, time, run) : run();
   }
 
   /** Returns the state that the function `name` means by `next`; undefined for a deletion. */
@@ -205,12 +205,16 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
     return this.#withEffects(this.#step("sessionEnded", state, at, end));
   }
 
-  /** Converts a state from the previous version to `version`. */
-  upgrade(state: State, version: number): TimedState<State> {
+  /**
+   * Converts a state from the previous version to `version`.
+   *
+   * @param time - what the clocks show; by default the time of the entry.
+   */
+  upgrade(state: State, version: number, time?: EntryTime): TimedState<State> {
     if (this.#definition.upgrade === undefined) return this.timed(state, version);
     // If `upgrade` throws, all replicas stop. So it gets a copy, which it may change.
     const copy = this.rules.thaw(state, this.#stepGuard);
-    const next = this.#call("upgrade", () => this.#definition.upgrade!(copy, version));
+    const next = this.#call("upgrade", () => this.#definition.upgrade!(copy, version), time);
     try {
       return this.timed(
         this.rules.keep(this.#readNext("upgrade", state, requireSynchronous("upgrade", next))),
