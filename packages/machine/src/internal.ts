@@ -178,7 +178,7 @@ export type { ActiveMachine } from "./step/active-machines.ts";
 export { applyCommand, refuseVersion } from "./step/apply-command.ts";
 export { type Verdict, beginCommand, callMachine, judgePart } from "./step/call.ts";
 export { advanceFor } from "./step/clock-step.ts";
-export { decodeCommand } from "./step/command-decoding.ts";
+export { decodeCommand, decodeGuarded } from "./step/command-decoding.ts";
 export { rowsOf } from "./step/prefetch.ts";
 export type { InnerCommand, Step, SystemMachine } from "./step/step.ts";
 export {

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { compileFunction } from "node:vm";
 import { DELETE_STATE, fromReducer, PersistentMap, refuse } from "@quorate/machine";
 import { guardSources } from "@quorate/server/guard-sources";
+import lodash from "lodash";
 import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { KINDS, OneReducer } from "../one-reducer.ts";
 
@@ -151,6 +152,21 @@ test("the suite reports a reducer that draws a random number or returns nothing,
   run(() => [Date.now(), performance.now()]);
 });
 
+test("a schema that draws a random number only to compile itself accepts the first command of a process", () => {
+  let compiled: number | undefined;
+  const validate = (value) => ((compiled ??= Math.random()), { value });
+  const commands = { set: (_state, next) => [next, next] };
+  const one = new OneReducer(reducerOf({ commands, input: { set: { "~standard": { validate } } } }));
+  assert.equal(one.call(["set", 5]), 5);
+  assert.notEqual(compiled, undefined);
+});
+
+test("a check that counts on from a random number refuses the command", () => {
+  let lastId: number | undefined;
+  const checkCommand = () => (lastId = (lastId ?? Math.random()) + 1);
+  assert.match(new OneReducer(reducerOf({ checkCommand })).call(5) as string, /^BAD_COMMAND: .*used Math\.random/);
+});
+
 test("an old log lets a reducer read the real clock and draw numbers", () => {
   const one = new OneReducer(reducerOf({ apply: () => [Math.random(), Date.now()] }), { logVersion: 10 });
   const beforeMs = Date.now();
@@ -248,6 +264,18 @@ test("a large state can be read, cloned and reused like a plain one, and keeps i
       assert.deepEqual(one.call(step), [0, true, true, '{"cents":1,"notes":[1]}', 1]);
     assert.deepEqual(one.read(), initial);
   }
+});
+
+test("lodash can clone the maps and sets of a large state, and they can be stored and returned", () => {
+  const collections = [new Map(accountsOf(50)), new Set([1, 2])];
+  const apply = ({ own, stored }) => {
+    const both = [...own, ...stored.get("all")];
+    return [{ own: stored.get("all"), stored: stored.with("all", own) }, [both, lodash.cloneDeep(both)]];
+  };
+  const initial = { own: collections, stored: PersistentMap.from([["all", collections]]) };
+  const one = new OneReducer(reducerOf({ initial, apply }));
+  const both = [...collections, ...collections];
+  for (let count = 0; count < 2; count++) assert.deepEqual(one.call(null), [both, both]);
 });
 
 test("a step gets the parts that it has not replaced without a new copy", () => {

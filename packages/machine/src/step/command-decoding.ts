@@ -1,4 +1,13 @@
-import { decodeWithMaps, guardCall, NEEDS_NEWER_LOG, reasonOf } from "@quorate/base";
+import {
+  type Codec,
+  decodeWithMaps,
+  type EntryTime,
+  guardCall,
+  isMistakeOfReducer,
+  NEEDS_NEWER_LOG,
+  reasonOf,
+  sameBytes,
+} from "@quorate/base";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
 import { sessionCommands } from "../session/command.ts";
@@ -22,9 +31,7 @@ export function decodeCommand(
   try {
     const codec = definition.codecs.command;
     const isGuarded = definition.reducer !== undefined && rules.guardsReducers;
-    const decoded = isGuarded
-      ? guardCall("checkCommand", entryTime, () => codec.decode(command))
-      : codec.decode(command);
+    const decoded = isGuarded ? decodeGuarded(codec, command, entryTime) : codec.decode(command);
     if (version < definition.version && definition.versionFor!(decoded) > version)
       return { reason: `it needs a newer version than ${version}` };
     if (definition.logVersionFor !== undefined && definition.logVersionFor(decoded) > logVersion)
@@ -33,6 +40,24 @@ export function decodeCommand(
   } catch (error) {
     if (isReplicaFailure(error, logVersion)) throw error;
     return { reason: reasonOf(error) };
+  }
+}
+
+/**
+ * Decodes the command of a reducer, which runs its schema or `checkCommand`. A schema may draw random numbers once in each
+ * process, to compile itself. That must not refuse the command, because the other replicas may have compiled it already.
+ */
+export function decodeGuarded<Command>(codec: Codec<Command>, bytes: Uint8Array, time: EntryTime): Command {
+  const decode = (): Command => guardCall("checkCommand", time, () => codec.decode(bytes));
+  try {
+    return decode();
+  } catch (error) {
+    if (!isMistakeOfReducer(error)) throw error;
+    // A generator of monotonic ids also draws only once, and then counts on from there.
+    const second = new Uint8Array(codec.encode(decode()));
+    const third = decode();
+    if (!sameBytes(second, codec.encode(third))) throw error;
+    return third;
   }
 }
 

@@ -1,14 +1,15 @@
-import { type Codec, type EntryTime, guardCall, isMistakeOfReducer, showData } from "@quorate/base";
-import type {
-  At,
-  Effect,
-  EffectOutbox,
-  Image,
-  LogDate,
-  MachineContext,
-  MachineDefinition,
-  Shape,
-  StateMachine,
+import { type Codec, type EntryTime, isMistakeOfReducer, showData } from "@quorate/base";
+import {
+  type At,
+  decodeGuarded,
+  type Effect,
+  type EffectOutbox,
+  type Image,
+  type LogDate,
+  type MachineContext,
+  type MachineDefinition,
+  type Shape,
+  type StateMachine,
 } from "@quorate/machine";
 import type { StepHistory } from "./history.ts";
 import { assertSameImage, observeImage } from "./observed-image.ts";
@@ -96,8 +97,8 @@ export class TestedMachine<S extends Shape> implements MachineContext {
   }
 
   #decode(command: Uint8Array): S["command"] {
-    const decode = (): S["command"] => this.#definition.codecs.command.decode(command);
-    return "reducer" in this.#definition ? guardCall("checkCommand", this.entryTime, decode) : decode();
+    const codec = this.#definition.codecs.command;
+    return "reducer" in this.#definition ? decodeGuarded(codec, command, this.entryTime) : codec.decode(command);
   }
 
   holdsLock(): boolean {
