@@ -5,7 +5,7 @@
  * - A random source works, but the call fails once the function has ended. So a `catch` cannot hide the failure, and no
  *   library is interrupted halfway. Seeded numbers would be predictable, and a library could keep them for later.
  *
- * This file replaces `Date` and `structuredClone` for the time of a call, so it also works on top of fake timers. Libraries
+ * This file replaces `Date` and `structuredClone` for the time of a call or a batch, so it also works on top of fake timers. Libraries
  * store the other functions, so the server and the simulator wrap those for good, and call `findGuardedClock` and `noteRandomness`.
  */
 import { type EntryTime, guards, noteMistake } from "./guards.ts";
@@ -37,36 +37,54 @@ let plainClone: typeof platform.structuredClone;
  */
 export function guardCall<T>(name: string, time: EntryTime, run: () => T): T {
   if (guards.time !== null) return run();
-  const { Date: date, structuredClone: clone } = platform;
-  if (date !== plainDate) {
-    guardedDate = Object.isFrozen(date.prototype) ? null : guardDate(date);
-    plainDate = date;
-  }
-  const { constructor } = date.prototype;
+  if (guards.platform === "plain") return shareReplacements(() => guardCall(name, time, run));
+  if (guards.platform === "shared") replacePlatform();
   guards.mistake = "";
   guards.clockReadsMax = guards.clockReads + CLOCK_READS_MAX;
   let returned: T | undefined;
   try {
     guards.time = time;
-    plainClone = clone;
-    if (clone !== undefined) platform.structuredClone = cloneWithoutViews;
-    // Libraries recognize a date by the identity of its constructor.
-    if (guardedDate !== null) platform.Date = date.prototype.constructor = guardedDate;
     returned = run();
   } catch (error) {
     if (guards.mistake === "") throw error;
   } finally {
-    // The stack may be exhausted, so this calls nothing.
     guards.time = null;
-    if (clone !== undefined) platform.structuredClone = clone;
-    if (guardedDate !== null) {
-      platform.Date = date;
-      date.prototype.constructor = constructor;
-    }
   }
   if (guards.mistake === "") return returned as T;
   ignoreRejectionsIn(returned);
   throw mistakeOfReducer(`"${name}" ${guards.mistake}`);
+}
+
+/** Lets all guarded calls within `run` share one replacement of the globals, which costs more than a small command. */
+export function shareReplacements<T>(run: () => T): T {
+  if (guards.platform !== "plain") return run();
+  const { Date: date, structuredClone: clone } = platform;
+  const { constructor } = date.prototype;
+  guards.platform = "shared";
+  try {
+    return run();
+  } finally {
+    // The stack may be exhausted, so this calls nothing.
+    guards.platform = "plain";
+    if (platform.structuredClone !== clone) platform.structuredClone = clone;
+    if (platform.Date !== date) {
+      platform.Date = date;
+      date.prototype.constructor = constructor;
+    }
+  }
+}
+
+function replacePlatform(): void {
+  const { Date: date, structuredClone: clone } = platform;
+  if (date !== plainDate) {
+    guardedDate = Object.isFrozen(date.prototype) ? null : guardDate(date);
+    plainDate = date;
+  }
+  plainClone = clone;
+  if (clone !== undefined) platform.structuredClone = cloneWithoutViews;
+  // Libraries recognize a date by the identity of its constructor.
+  if (guardedDate !== null) platform.Date = date.prototype.constructor = guardedDate;
+  guards.platform = "replaced";
 }
 
 /** Returns an error that tests report, although a reducer may throw at will. */

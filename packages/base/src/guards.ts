@@ -14,6 +14,8 @@ interface Guards {
   clockReadsMax: number;
   /** Why the present call must fail; empty if it need not. */
   mistake: string;
+  /** Within `shareReplacements`, it is `shared` until a call has replaced the globals. */
+  platform: "plain" | "shared" | "replaced";
 }
 
 /** A machine's file may import another copy of this package, so all copies share one object. */
@@ -21,7 +23,13 @@ export const guards: Guards = /* @__PURE__ */ shareGuards();
 
 function shareGuards(): Guards {
   const shared = globalThis as unknown as Record<symbol, Guards | undefined>;
-  return (shared[Symbol.for("quorate.guards")] ??= { time: null, clockReads: 0, clockReadsMax: 0, mistake: "" });
+  return (shared[Symbol.for("quorate.guards")] ??= {
+    time: null,
+    clockReads: 0,
+    clockReadsMax: 0,
+    mistake: "",
+    platform: "plain",
+  });
 }
 
 /** Fails the present guarded call, if there is one, once its function has ended. `words` follow the function's name. */

@@ -1,5 +1,6 @@
 import { addExtension, Encoder, Tag } from "cbor-x";
 import type { Check } from "../check.ts";
+import { bundledCbor } from "./bundled-cbor.ts";
 import { type Codec, SizeExceeded } from "../codec.ts";
 import { plainBytes } from "../plain-bytes.ts";
 import { doubleLostMarks } from "./byte-order-mark.ts";
@@ -168,3 +169,5 @@ export function cbor<T>(check: Check<T>): Codec<T> {
     decode: (bytes) => check(decodeCbor(bytes)),
   };
 }
+
+bundledCbor.decode = decodeCbor;

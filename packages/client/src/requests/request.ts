@@ -17,7 +17,14 @@
  * - The lifetime of a session counts from the first copy of its command, never from a retry (rule 25).
  */
 import { describeRequest, type LeaseTime, type QuorateError, type RequestId } from "@quorate/base";
-import { findWorkPhase, isUrgent, type ReadLevel, type Reply } from "@quorate/machine";
+import {
+  isIdempotentAddress,
+  machineNameOf,
+  findWorkPhase,
+  isUrgent,
+  type ReadLevel,
+  type Reply,
+} from "@quorate/machine";
 import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
 import type { OrderedCall } from "./call-order.ts";
 import { choosePauseMs } from "../keyed-random.ts";
@@ -259,7 +266,7 @@ export class Request implements ResponseHandler {
   /** Describes the request for error messages. */
   describe(): string {
     const { kind, machine } = this.content;
-    return describeRequest(kind, machine, this.id);
+    return describeRequest(kind, isIdempotentAddress(machine) ? machineNameOf(machine) : machine, this.id);
   }
 
   #createFrame(id: number, passOn: boolean, minRevision: number): ClientFrame {

@@ -15,7 +15,7 @@
  * - Only batches change the replicated state. If `step` throws, no further batch may be applied until this one is
  *   resumed (`step/apply-batch.ts`).
  */
-import { argument, ignoreRejection, namedLimits, type RequestId } from "@quorate/base";
+import { argument, ignoreRejection, namedLimits, type RequestId, shareReplacements } from "@quorate/base";
 import { type ActiveMachine, ActiveMachines } from "../step/active-machines.ts";
 import { answerQuery, openWatch } from "../step/answers.ts";
 import { type Activation, decodeBatch } from "../contract/batch.ts";
@@ -198,7 +198,8 @@ class ComposedMachine implements Composite {
     try {
       for (const activation of remaining) activate(this.#step, activation);
       if (this.#activeMachines.hasLostAll) notifyOfLoss(this.#step, 0, true);
-      applyBatch(this.#step, commands, reply);
+      if (this.#hasReducers) shareReplacements(() => applyBatch(this.#step, commands, reply));
+      else applyBatch(this.#step, commands, reply);
     } catch (thrown) {
       this.#step.calls.requireRows();
       throw this.#step.calls.takePostponed() ?? thrown;

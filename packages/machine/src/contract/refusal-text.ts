@@ -7,7 +7,7 @@
  * Only the last U+FFFE counts. A reason that contains one gets another, so a user's text never passes for a code.
  */
 import {
-  decodeCbor,
+  bundledCbor,
   type Detail,
   encodeCbor,
   type Outcome,
@@ -51,11 +51,11 @@ function encodeTail({ code, data }: Refusal): string {
 /** Splits a text of `refusalTextOf`. */
 export function splitRefusal(text: string): readonly [reason: string, refusal: Refusal | null] {
   const match = TAIL.exec(text);
-  if (match === null) return [text, null];
+  if (match === null || bundledCbor.decode === null) return [text, null];
   const reason = text.slice(0, match.index);
   if (match[1] === "") return [reason, null];
   try {
-    const [code, data] = decodeCbor(Uint8Array.from(atob(match[1]!), (each) => each.charCodeAt(0))) as [
+    const [code, data] = bundledCbor.decode(Uint8Array.from(atob(match[1]!), (each) => each.charCodeAt(0))) as [
       string,
       unknown,
     ];

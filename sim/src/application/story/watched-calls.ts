@@ -5,7 +5,7 @@
  * promise is a call. Any other that returns an object with methods continues the chain. So new parts of the client are
  * watched without a change here.
  */
-import { type Caller, type MachineDefinition, machineNameOf, type Reply, type Shape } from "@quorate/machine";
+import { type Caller, type MachineDefinition, machineNameOf, namesOf, type Reply, type Shape } from "@quorate/machine";
 import { type Quorate, WATCH_QUERY } from "@quorate/sdk";
 import { showMessage } from "../../facts/show-message.ts";
 import { callWithinBudget } from "../platform/busy-loops.ts";
@@ -44,6 +44,8 @@ interface Chain {
   readonly shape: string;
   /** Those of the room that the chain names. */
   readonly roomMethods: readonly string[];
+  /** Those of the reducer that the chain names. */
+  readonly named?: ReturnType<typeof namesOf> | undefined;
 }
 
 type Method = (...values: unknown[]) => unknown;
@@ -102,7 +104,10 @@ export class WatchedCalls {
           chain.text = next.text;
           return proxy;
         };
-        return method;
+        if (!(WATCH_QUERY in member)) return method;
+        const watch = (argument: unknown, ...rest: unknown[]): unknown =>
+          (Reflect.get(proxy, WATCH_QUERY) as Method)([name, argument], ...rest);
+        return Object.assign(method, { [WATCH_QUERY]: watch });
       },
     });
     this.#chains.set(proxy, chain);
@@ -119,32 +124,39 @@ export class WatchedCalls {
       : result;
   }
 
-  #extend({ text, shape, roomMethods }: Chain, name: string, values: readonly unknown[]): Chain {
+  #extend({ text, shape, roomMethods, named }: Chain, name: string, values: readonly unknown[]): Chain {
     const join = (start: string, rest: string): string => (start === "" ? rest : `${start}.${rest}`);
     if (TAKES_DEFINITION.has(name) && (shape === "" || shape === "tx")) {
       const { name: own = name, methods = {} } = (values[0] ?? {}) as {
         readonly name?: string;
         readonly methods?: object;
       };
-      return { text: join(text, own), shape: join(shape, own), roomMethods: Object.keys(methods) };
+      return {
+        text: join(text, own),
+        shape: join(shape, own),
+        roomMethods: Object.keys(methods),
+        named: namesOf({ name: own, ...(values[0] as object) }),
+      };
     }
     const show = (value: unknown): string => this.#show(value);
     const takesParts = TAKES_TRANSACTION_PARTS.test(join(shape, name));
     const shown = (name === "replicate" || name === "seed" ? values.slice(0, 1) : values)
       .map((value) => (takesParts ? showTransactionPart(value, show) : show(value)))
       .filter((each) => each !== "");
-    return { text: join(text, `${name}(${shown.join(", ")})`), shape: join(shape, name), roomMethods };
+    return { text: join(text, `${name}(${shown.join(", ")})`), shape: join(shape, name), roomMethods, named };
   }
 
   #describe(
-    { text, shape, roomMethods }: Chain,
+    { text, shape, roomMethods, named }: Chain,
     name: string,
     values: readonly unknown[],
     site: CallSite,
   ): WatchedCall {
     const isBuffered = shape.startsWith("tx.") || shape === "atomic.call";
-    const isWrite = !isBuffered && (WRITES.has(name) || (shape.includes(".at.") && roomMethods.includes(name)));
-    const isOptional = (isWrite || (!isBuffered && OTHER_CALLS.has(name))) && !site.isIndirect;
+    const isQuery = named?.queries.includes(name) === true;
+    const isCommand = named?.commands.includes(name) === true || (shape.includes(".at.") && roomMethods.includes(name));
+    const isWrite = !isBuffered && !isQuery && (isCommand || WRITES.has(name));
+    const isOptional = (isWrite || (!isBuffered && (isQuery || OTHER_CALLS.has(name)))) && !site.isIndirect;
     const show = (result: unknown): string => this.#watcher.show(name === "next" ? yieldedBy(result) : result);
     const call = { text, shape, site, values, isWrite, isOptional, show };
     if (shape !== "call" && shape !== "read") return call;
