@@ -57,10 +57,10 @@ test("named commands meet the faults of calls, and their appends arrive once and
     };
   const follower = async (q, { isLoaded, sleep }) => {
     while (isLoaded()) {
-      const { entries = [] } = await q
+      const entries = await q
         .log("rings")
         .read({ after: 0 })
-        .catch((error) => (error instanceof QuorateError ? {} : Promise.reject(error)));
+        .catch((error) => (error instanceof QuorateError ? [] : Promise.reject(error)));
       for (const { index, value } of entries) assert.equal(value, index);
       followed = Math.max(followed, entries.length);
       await sleep(300);
