@@ -47,6 +47,8 @@ class Facts extends Given {
 /** What a sealed object keeps for `viewOf`. */
 export interface Attachment {
   readonly view: object;
+  /** Whether the object is a `Map` or `Set`, or contains one. */
+  hasCollections: boolean;
   /** `attach` sets it. */
   facts: number;
 }

@@ -20,6 +20,7 @@ const ORIGINAL = /* @__PURE__ */ Symbol.for("quorate.original");
 class ReadOnly implements ProxyHandler<object> {
   readonly original: object;
   readonly view: object;
+  hasCollections = false;
   facts = 0;
 
   constructor(original: object, target: object) {
@@ -77,7 +78,7 @@ function showCollection(original: object, parts: unknown[]): Attachment {
   Object.setPrototypeOf(view, original instanceof Map ? mapViewPrototype : setViewPrototype);
   freezeContainer(view);
   originalCollections.set(view, original);
-  return { view, facts: 0 };
+  return { view, hasCollections: true, facts: 0 };
 }
 
 function showByProxy(original: object, target: object): Attachment {
@@ -103,17 +104,26 @@ export function viewOf(object: object): object {
   }
   const parts = partsOf(object);
   let hasViews = false;
+  let hasCollections = isCollection;
   for (let index = 0; index < parts.length; index++) {
     const part = parts[index];
     if (!isObject(part)) continue;
     parts[index] = viewOf(part);
     hasViews ||= parts[index] !== part;
+    hasCollections ||= attachmentOf(part)?.hasCollections === true;
   }
   const holder = isCollection
     ? showCollection(object, parts)
     : showByProxy(object, hasViews ? withParts(object, parts) : object);
+  holder.hasCollections = hasCollections;
   if (isSealed(object)) attach(object, holder);
   return holder.view;
+}
+
+/** Whether a sealed object has a `Map` or `Set`. Their views cannot refuse `Map.prototype.set.call(view, …)`. */
+export function containsCollections(sealed: object): boolean {
+  viewOf(sealed);
+  return attachmentOf(sealed)?.hasCollections === true;
 }
 
 /** Returns the object that a view shows; undefined for any other object. */

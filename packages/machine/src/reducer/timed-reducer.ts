@@ -72,7 +72,8 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
 
   /** The guard for the functions that return a state. Others cannot lose a change. */
   get #stepGuard(): Guard {
-    return rulesOf(this.log.logVersion).showsStatesByViews ? "views" : this.#oldGuard;
+    if (!rulesOf(this.log.logVersion).showsStatesByViews) return this.#oldGuard;
+    return this.#oldGuard === "all" ? "views-or-all" : "views";
   }
 
   /** Calls a function of the definition whose outcome all replicas must share. */

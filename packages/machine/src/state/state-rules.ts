@@ -1,5 +1,6 @@
 import {
   encodePreparedAsView,
+  containsCollections,
   hasBytes,
   hasChunks,
   isObject,
@@ -30,8 +31,9 @@ const DECOY_WEIGHT_MAX = 256;
 /**
  * How much of a state is copied to notice changes. `small` means all of a small state, else `bytes`. `views` notices every
  * change at any size: it means all of a state that is small beside its maps, else `bytes-and-views`.
+ * `views-or-all` is for reducers in sloppy mode. It means `all` if the state has a `Map` or `Set`, else `views`.
  */
-export type Guard = Exclude<Copied, "bytes-and-views"> | "small" | "views" | "none";
+export type Guard = Exclude<Copied, "bytes-and-views"> | "small" | "views" | "views-or-all" | "none";
 
 /** A state that a function of a reducer may look at. */
 export interface Loan<State> {
@@ -96,8 +98,10 @@ class SealedLoan<State> implements Loan<State> {
   #mapValues: Decoy<object>[] | null = null;
   readonly #hasViews: boolean = false;
 
-  constructor(original: State, guard: Guard) {
+  constructor(original: State, wanted: Guard) {
     const sealed = sealedForm(original);
+    let guard = wanted;
+    if (guard === "views-or-all") guard = isObject(sealed) && containsCollections(sealed) ? "all" : "views";
     let lent = sealed;
     if (isObject(sealed) && guard === "views") {
       // The values of maps guard themselves.
