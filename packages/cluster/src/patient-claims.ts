@@ -56,7 +56,7 @@ class PatientClaims {
 
   readonly submit: ServedReplica["submit"] = (request, releasedTo, machine, command, done) => {
     const isPatient = (request as QueuedRequestId).isPatient === true && findWorkPhase(machine, command) === "begins";
-    const answer = isPatient ? this.#awaitingGrant(command, done) : done;
+    const answer = isPatient ? this.#awaitingGrant(command, done) : this.#afterGrants(machine, command, done);
     const wants = isPatient && this.#awaitedCounts.size > 0 ? findWants(command) : null;
     if (wants !== null && this.#hasWaiterAhead(wants)) {
       this.#clock.reached?.("claim-deferred");
@@ -67,6 +67,13 @@ class PatientClaims {
     this.#submitDeferred();
     this.#served.submit(request, releasedTo, machine, command, answer);
   };
+
+  /** The next holder's reply is on the critical path of a hand-over, and that of the `release` is not. */
+  #afterGrants(machine: string, command: Uint8Array, done: Done<Reply>): Done<Reply> {
+    if (this.#awaitedCounts.size === 0 || machine !== LOCK_MACHINE || findWorkPhase(machine, command) !== "ends")
+      return done;
+    return (error, reply) => this.#clock.endOfTurn(() => done(error, reply));
+  }
 
   #hasWaiterAhead(wants: readonly Want[]): boolean {
     return wants.some(({ lock }) => this.#awaitedCounts.has(lock));
