@@ -16,7 +16,9 @@ function reached(entry: URL, files = new Set<string>(), outside = new Set<string
 for (const entry of ["internal.ts", "codec/index.ts"]) {
   test(`what ${entry} leads to needs no Node and no ws`, () => {
     const outside = reached(new URL(`../../packages/net/src/${entry}`, import.meta.url));
-    const allowed = ["base", "client", "log", "machine", "paxos", "paxos/ballot"].map((name) => `@quorate/${name}`);
+    const allowed = ["base", "client", "keyed", "log", "machine", "paxos", "paxos/ballot"].map(
+      (name) => `@quorate/${name}`,
+    );
     assert.ok(outside.size > 0);
     for (const name of outside) assert.ok(allowed.includes(name), name);
   });
