@@ -20,6 +20,11 @@ export type Reason =
   | "lock-held-by-self"
   | "lock-unanswered"
   | "lock-held-too-long"
+  | "lock-revoked"
+  | "lock-not-confirmed"
+  | "lock-session-ended"
+  | "lock-client-closing"
+  | "lease-ended"
   | "record-exists"
   | "record-missing"
   | "not-unique"
@@ -98,6 +103,26 @@ export const REASONS: { readonly [R in Reason]: ReasonEntry } = {
   "lock-held-too-long": {
     code: "LOCK_LOST",
     words: "its holder has kept it for longer than holdMsMax",
+  },
+  "lock-revoked": {
+    code: "LOCK_LOST",
+    words: "it was revoked",
+  },
+  "lock-not-confirmed": {
+    code: "LOCK_LOST",
+    words: "the log did not confirm it in time",
+  },
+  "lock-session-ended": {
+    code: "LOCK_LOST",
+    words: "its session is over",
+  },
+  "lock-client-closing": {
+    code: "LOCK_LOST",
+    words: "its client is closing",
+  },
+  "lease-ended": {
+    code: "LOCK_LOST",
+    words: "its lease has expired, or was released",
   },
   "record-exists": {
     code: "REFUSED",

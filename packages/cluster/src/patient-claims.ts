@@ -70,8 +70,7 @@ class PatientClaims {
 
   /** The next holder's reply is on the critical path of a hand-over, and that of the `release` is not. */
   #afterGrants(machine: string, command: Uint8Array, done: Done<Reply>): Done<Reply> {
-    if (this.#awaitedCounts.size === 0 || machine !== LOCK_MACHINE || findWorkPhase(machine, command) !== "ends")
-      return done;
+    if (this.#awaitedCounts.size === 0 || findWorkPhase(machine, command) !== "ends") return done;
     return (error, reply) => this.#clock.endOfTurn(() => done(error, reply));
   }
 

@@ -5,11 +5,15 @@ export { HeldLock, type HeldLockState } from "./client/held-lock.ts";
 export { DELAY_MS_DEFAULT, lock, type LockClientOptions } from "./client/lock.ts";
 export type {
   AcquireOptions,
+  ExtendOptions,
   ForceOptions,
   IfAvailableOptions,
+  Lease,
+  LeaseOptions,
   LockClient,
   LockListing,
 } from "./client/lock-client.ts";
+export { decodeLeaseId } from "./client/lease-id.ts";
 export type { ClaimState, LockMode, Want } from "./machine/claim.ts";
 export type { ForcedClaim, LockCommand, LockRefusal, LockResult } from "./machine/command.ts";
 export type { Leader } from "./machine/election.ts";

@@ -2,6 +2,8 @@ import { argument, asWrite, type Signature } from "@quorate/base";
 import { CALL_OPTIONS, READ_OPTIONS } from "@quorate/machine";
 import {
   DELAY_MS_MAX,
+  LEASE_TTL_MS_MAX,
+  LEASE_TTL_MS_MIN,
   LISTED_LOCKS_MAX,
   LOCK_NAME_LENGTH_MAX,
   PERMITS_MAX,
@@ -18,19 +20,26 @@ const name = text(1, LOCK_NAME_LENGTH_MAX);
 const names = anyOf(name, listOf(name, 1, LOCKS_PER_CLAIM_MAX));
 const permitCount = wholeNumber(1, PERMITS_MAX);
 const value = argument.bytes(VALUE_BYTES_MAX);
-const waitOptions = {
-  ...CALL_OPTIONS,
-  delayMs: wholeNumber(0, DELAY_MS_MAX),
-  holdMsMax: duration,
-  onDelayed: callback,
-  ifAvailable: flag,
-};
-const acquireOptions = options({
-  ...waitOptions,
+const queueOptions = { ...CALL_OPTIONS, delayMs: wholeNumber(0, DELAY_MS_MAX), onDelayed: callback, ifAvailable: flag };
+const waitOptions = { ...queueOptions, holdMsMax: duration };
+const modeOptions = {
   shared: flag,
   mode: argument.oneOf("exclusive", "shared"),
   permits: knownFields({ take: permitCount, of: permitCount }),
   value,
+};
+const acquireOptions = options({ ...waitOptions, ...modeOptions });
+const ttlMs = wholeNumber(LEASE_TTL_MS_MIN, LEASE_TTL_MS_MAX);
+/** Two requests with one `requestId` share a lease, so the name of a job or an order would break mutual exclusion. */
+const requestId: argument.ArgumentRule = (given) =>
+  typeof given === "string" && /^[\da-f]{8}(-?[\da-f]{4}){4}[\da-f]{8}$/iu.test(given)
+    ? ""
+    : "a new random UUID, or 32 random hexadecimal digits";
+const leaseOptions = knownFields({
+  ...Object.fromEntries(
+    Object.entries({ ...queueOptions, ...modeOptions, requestId }).map(([key, rule]) => [key, optional(rule)]),
+  ),
+  ttlMs,
 });
 const WORK_IN_TRANSACT =
   "Remove it. So that the work under the lock takes effect once, do it within q.transact(run, { idempotencyKey, request })";
@@ -39,7 +48,7 @@ const oneLeader: argument.ArgumentRule = (given) => (given === false ? "" : "abs
 export const LOCK_CLIENT_ARGUMENTS: Signature = {
   caller: argument.fields({}),
   clock: argument.fields({}),
-  options: options({ drift: anything, owner: text() }),
+  options: options({ drift: anything, owner: text(), drawSecret: callback }),
 };
 export const FENCE_ARGUMENTS: Signature = { options: options({ highestToken: anything, persist: callback }) };
 export const FENCE_RUN_ARGUMENTS: Signature = { token: anything, write: callback };
@@ -57,6 +66,9 @@ export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
   acquire: asWrite({ names, options: acquireOptions }, WORK_IN_TRANSACT),
   tryAcquire: asWrite({ names, options: acquireOptions }, WORK_IN_TRANSACT),
   withLock: asWrite({ names, work: callback, options: acquireOptions }, WORK_IN_TRANSACT),
+  lease: asWrite({ names, options: leaseOptions }, "Pass a random UUID as requestId instead"),
+  extend: { id: text(1), options: options({ ...CALL_OPTIONS, ttlMs }) },
+  release: { id: text(1), options: options(CALL_OPTIONS) },
   describe: { name, options: options(READ_OPTIONS) },
   list: {
     options: options({

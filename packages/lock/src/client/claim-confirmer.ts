@@ -21,9 +21,9 @@ export interface ConfirmedClaim {
   readonly claim: number;
   /**
    * Handles the status that the log reported for the claim. `sent` is the time at which the client
-   * asked for the status.
+   * asked for the status, and `logTimeMs` that of the answer.
    */
-  handleStatus(status: ClaimStatus, sent: LeaseTime): void;
+  handleStatus(status: ClaimStatus, sent: LeaseTime, logTimeMs: number): void;
   /** Reads the clocks, and updates the state of the lock accordingly. */
   checkClocks(): void;
 }
@@ -46,6 +46,8 @@ export class ClaimConfirmer {
    * confirmation.
    */
   lastError: unknown = null;
+  /** Whether the log has answered for a newer session. `lease.ended` may abort only later. */
+  isReplaced = false;
   readonly #claims = new Set<ConfirmedClaim>();
   #isConfirming = false;
   #mustConfirmAgain = false;
@@ -159,11 +161,11 @@ export class ClaimConfirmer {
   async #confirmClaims(heldClaims: readonly ConfirmedClaim[]): Promise<void> {
     const claims = heldClaims.map(({ claim }) => claim);
     // Do not wait longer than `ttlMs`: a later answer would contain an expired confirmation.
-    const { statuses, sent } = await this.fetchStatuses(claims, {
+    const { statuses, sent, logTimeMs } = await this.fetchStatuses(claims, {
       timeoutMs: this.lease.ttlMs,
       signal: this.lease.ended,
     });
-    heldClaims.forEach((one, index) => one.handleStatus(statuses[index]!, sent));
+    heldClaims.forEach((one, index) => one.handleStatus(statuses[index]!, sent, logTimeMs));
   }
 
   /**
@@ -173,7 +175,7 @@ export class ClaimConfirmer {
   async fetchStatuses(
     claims: readonly number[],
     options: CallOptions,
-  ): Promise<{ readonly statuses: readonly ClaimStatus[]; readonly sent: LeaseTime }> {
+  ): Promise<{ readonly statuses: readonly ClaimStatus[]; readonly sent: LeaseTime; readonly logTimeMs: number }> {
     const { caller, lease } = this;
     const sent = lease.clock.read();
     const reply = await caller.call(LOCK_MACHINE, encodeCommand({ kind: "confirm", claims }), options);
@@ -181,8 +183,10 @@ export class ClaimConfirmer {
     if (result.kind !== "confirmed" || result.statuses.length !== claims.length) {
       throw unexpectedAnswerError("confirm", result.kind);
     }
-    if (result.session === lease.id) return { statuses: result.statuses, sent };
-    return { statuses: claims.map((claim) => ({ claim, state: "none", token: 0, untilMs: 0 })), sent };
+    const { logTimeMs } = reply;
+    if (result.session === lease.id) return { statuses: result.statuses, sent, logTimeMs };
+    this.isReplaced = true;
+    return { statuses: claims.map((claim) => ({ claim, state: "none", token: 0, untilMs: 0 })), sent, logTimeMs };
   }
 
   #scheduleCheck(): void {

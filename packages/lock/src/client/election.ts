@@ -124,6 +124,9 @@ class LockElection implements Election {
     const reply = await this.#caller.call(LOCK_MACHINE, command, options);
     const result = decodeResult(reply.bytes);
     if (result.kind !== "proclaimed") throw unexpectedAnswerError("proclaim", result.kind);
-    if (!result.proclaimed) throw lostError(this.#name, held.token, "the log says that the term is over");
+    if (result.proclaimed) return;
+    // The lock knows any other cause by now.
+    held.assertHeld();
+    throw lostError(this.#name, held.token, { reason: "lock-revoked", why: "the log says that the term is over" });
   }
 }

@@ -1,7 +1,8 @@
-import { type Code, QuorateError, type Reason } from "@quorate/base";
+import { type Code, QuorateError, type Reason, REASONS } from "@quorate/base";
 
+import type { Want } from "../machine/claim.ts";
 import type { LockRefusal } from "../machine/command.ts";
-import { CLAIMS_MAX, CLAIMS_PER_SESSION_MAX, LOCKS_MAX, WAITERS_MAX } from "../machine/limits.ts";
+import { CLAIMS_MAX, CLAIMS_PER_SESSION_MAX, LEASES_MAX, LOCKS_MAX, WAITERS_MAX } from "../machine/limits.ts";
 
 const REFUSALS: { readonly [R in LockRefusal]: readonly [code: Code, words: string] } = {
   "no-session": ["SESSION_ENDED", "its session is over. Call again: a new one is opened."],
@@ -22,12 +23,46 @@ const REFUSALS: { readonly [R in LockRefusal]: readonly [code: Code, words: stri
     "OVERLOADED",
     `its session has ${CLAIMS_PER_SESSION_MAX} claims, which is the limit. Release some.`,
   ],
+  "leases-max": ["OVERLOADED", `there are ${LEASES_MAX} leases, which is the limit. Release some.`],
+  "secret-in-use": [
+    "REFUSED",
+    `an earlier request with this requestId had other locks, another mode or another ttlMs. ${REASONS["key-reused"].words}.`,
+  ],
 };
+
+export function joinNames({ wants }: { readonly wants: readonly Want[] }): string {
+  return wants.map(({ lock }) => lock).join(", ");
+}
 
 /** Creates the error for an acquire command that the state machine refused. */
 export function refusedError(reason: LockRefusal, locks: string): QuorateError {
   const [code, words] = REFUSALS[reason];
-  return new QuorateError(code, "not-applied", `Acquiring ${locks}: ${words}`, { reason, lock: locks });
+  return new QuorateError(
+    code,
+    "not-applied",
+    `Acquiring ${locks}: ${words}`,
+    { reason, lock: locks },
+    null,
+    undefined,
+    reason === "secret-in-use" ? "key-reused" : null,
+  );
+}
+
+export function sessionEndedError(names: string, cause?: unknown): QuorateError {
+  return new QuorateError(
+    "SESSION_ENDED",
+    "not-applied",
+    `Acquiring ${names}: the session ended meanwhile, and with it the claim. Acquire again.`,
+    { lock: names },
+    null,
+    cause,
+  );
+}
+
+/** Creates the error for a claim that has ended between its request and the client's learning of a grant. */
+export function takenError(locks: string, token: number): QuorateError {
+  const why = "it was taken from the queue, or by force, before it was granted here";
+  return lostError(locks, token, { reason: "lock-revoked", why });
 }
 
 /** Creates the error for an acquisition whose client has begun to close. */
@@ -43,14 +78,19 @@ export function pendingReleaseError(locks: string, error: unknown): unknown {
   return new QuorateError(error.code, "unknown", message, error.detail, null, error);
 }
 
+/** Why a lock is not held. `reason` is null if its holder has released it. */
+export interface Loss {
+  readonly reason: Reason | null;
+  readonly why: string;
+}
+
+/** @param addition - follows the words of the reason. */
+export function lossOf(reason: Reason, addition = ""): Loss {
+  return { reason, why: REASONS[reason].words + addition };
+}
+
 /** Creates the error for a lock that is not held. */
-export function lostError(
-  locks: string,
-  token: number,
-  why: string,
-  cause?: unknown,
-  reason: Reason | null = null,
-): QuorateError {
+export function lostError(locks: string, token: number, { reason, why }: Loss, cause?: unknown): QuorateError {
   return new QuorateError(
     "LOCK_LOST",
     "not-applied",
@@ -74,6 +114,9 @@ export function inDoubtError(locks: string, token: number): QuorateError {
     `The lock ${locks} (token ${token}) is in doubt: this machine was paused, or its wall clock was set ahead. The log has been asked. ` +
       `Do nothing under the lock until its state is "held" again.`,
     { lock: locks, token },
+    null,
+    undefined,
+    "lock-not-confirmed",
   );
 }
 

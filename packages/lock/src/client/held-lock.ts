@@ -3,17 +3,17 @@ import {
   type AsyncClosable,
   brandClass,
   type LeaseTime,
+  leasedRunsOf,
   QuorateError,
-  type Reason,
-  REASONS,
   sharedByCopies,
 } from "@quorate/base";
 import { LocalLease, localLeaseMs } from "@quorate/machine";
 
+import type { Deadline } from "../machine/claim.ts";
 import { encodeCommand, decodeResult } from "../machine/command.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import type { ClaimStatus } from "../machine/status.ts";
-import { inDoubtError, lostError, pendingReleaseError, unexpectedAnswerError } from "./errors.ts";
+import { inDoubtError, type Loss, lossOf, lostError, pendingReleaseError, unexpectedAnswerError } from "./errors.ts";
 import { CHECK_MS, type ClaimConfirmer, type ConfirmedClaim } from "./claim-confirmer.ts";
 
 /**
@@ -23,7 +23,7 @@ import { CHECK_MS, type ClaimConfirmer, type ConfirmedClaim } from "./claim-conf
 export const JEOPARDY_FRACTION: number = 1 / 3;
 
 /** Why a released lock is not held, if it was held until then. */
-const WAS_RELEASED = "it was released";
+const WAS_RELEASED: Loss = { reason: null, why: "it was released" };
 
 /** See `interruptHolder`. It is not a method, because users get the class. */
 const interruptedLocks = /* @__PURE__ */ sharedByCopies("interruptedLocks", new WeakSet<HeldLock>());
@@ -63,6 +63,8 @@ export interface GrantedClaim {
   readonly delayMs: number;
   /** See `AcquireOptions.holdMsMax`. */
   readonly holdMsMax?: number;
+  /** The log ends the claim this long after a step that follows `sentAt` (lock rule 8). */
+  readonly deadline?: Deadline | undefined;
   /** Upper bound on clock drift (`LockClientOptions.drift`). */
   readonly drift: number;
 }
@@ -95,6 +97,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   readonly #holdMsMax: number;
   /** When `holdMsMax` is over, as `elapsedMsMin`: a sleep counts, but a step of the wall clock does not. */
   readonly #holdEndMs: number;
+  /** Ends before the deadline in the log; null without one. */
+  #holdLease: LocalLease | null;
   readonly #drift: number;
   readonly #lossController: AbortController = new AbortController();
   readonly #listeners = new Set<(state: HeldLockState) => void>();
@@ -106,15 +110,15 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    * client has asked the log for a new confirmation.
    */
   #isInDoubt = false;
-  /** Why the lock is not held; empty before its end. */
-  #whyLost = "";
-  #lossReason: Reason | null = null;
+  /** Why the lock is not held, once it has ended. */
+  #loss: Loss = WAS_RELEASED;
   #cancelTimer: (() => void) | null = null;
   #timerAtMs = Infinity;
   #releasing: Promise<void> | null = null;
 
   /** @hidden Called by the lock client only; use `acquire` to get a lock. */
-  constructor(confirmer: ClaimConfirmer, { names, claim, token, sentAt, delayMs, holdMsMax = 0, drift }: GrantedClaim) {
+  constructor(confirmer: ClaimConfirmer, granted: GrantedClaim) {
+    const { names, claim, token, sentAt, delayMs, holdMsMax = 0, deadline, drift } = granted;
     const { clock, ttlMs } = confirmer.lease;
     this.#confirmer = confirmer;
     this.names = names;
@@ -124,6 +128,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     this.#delayMs = delayMs;
     this.#holdMsMax = holdMsMax;
     this.#holdEndMs = holdMsMax === 0 ? Infinity : clock.read().elapsedMsMin + holdMsMax;
+    this.#holdLease = deadline === undefined ? null : new LocalLease(clock, sentAt, deadline.ttlMs, drift);
     this.#drift = drift;
     this.#localLease = new LocalLease(clock, sentAt, ttlMs, drift);
     confirmer.add(this);
@@ -167,9 +172,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   remainingMs(): number {
     argument.checkArguments("held.remainingMs", {}, arguments);
     const { state } = this;
-    return state === "lost" || state === "released"
-      ? 0
-      : Math.max(0, Math.min(this.#leaseLeftMs(), this.#holdLeftMs()));
+    return state === "lost" || state === "released" ? 0 : Math.max(0, Math.min(this.#certainMs(), this.#holdLeftMs()));
   }
 
   /**
@@ -184,7 +187,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     argument.checkArguments("held.assertHeld", {}, arguments);
     const { state } = this;
     if (state === "lost" || state === "released") throw this.#lostError();
-    if (!(this.#leaseLeftMs() > 0)) throw inDoubtError(this.names.join(", "), this.token);
+    if (!(this.#certainMs() > 0)) throw inDoubtError(this.names.join(", "), this.token);
   }
 
   /**
@@ -195,7 +198,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
    */
   assertHeldUntilRelease(): void {
     argument.checkArguments("held.assertHeldUntilRelease", {}, arguments);
-    if (this.#isOver() && this.#whyLost !== WAS_RELEASED) throw this.#lostError();
+    if (this.#isOver() && this.#loss !== WAS_RELEASED) throw this.#lostError();
   }
 
   /**
@@ -211,7 +214,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     this.checkClocks();
     if (this.#lastState === "lost") return Promise.resolve();
     if (this.#releasing === null) {
-      this.#stopConfirming(this.#isInDoubt ? "its last confirmation had expired before its release" : WAS_RELEASED);
+      this.#stopConfirming(this.#isInDoubt ? lossOf("lock-not-confirmed", " before its release") : WAS_RELEASED);
       this.#changeState("released");
       this.#releasing = this.#sendRelease();
     }
@@ -229,17 +232,22 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   }
 
   /** @hidden Called by the `ClaimConfirmer` with the log's answer to a request that was sent at `sent`. */
-  handleStatus(status: ClaimStatus, sent: LeaseTime): void {
+  handleStatus(status: ClaimStatus, sent: LeaseTime, logTimeMs: number): void {
     // Check the clocks first. If the previous confirmation has expired in the meantime, the lock is
     // lost, and this answer must not restore it.
     this.checkClocks();
     if (this.#isOver()) return;
     if ((status.state !== "held" && status.state !== "revoked") || status.token !== this.token) {
-      this.#markLost("the log says that it is not held any more");
+      this.#markLost(this.#explainEndInLog());
       return;
     }
     if (status.state === "revoked") this.#isRevoked = true;
     else this.#localLease = new LocalLease(this.#confirmer.lease.clock, sent, this.#confirmationTtlMs, this.#drift);
+    if (this.#holdLease !== null) {
+      // This ends the doubt after a step of the wall clock.
+      const confirmed = new LocalLease(this.#confirmer.lease.clock, sent, status.untilMs - logTimeMs, this.#drift);
+      if (confirmed.isLongerThan(this.#holdLease)) this.#holdLease = confirmed;
+    }
     this.checkClocks();
   }
 
@@ -251,23 +259,24 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   checkClocks(): void {
     if (this.#isOver()) return;
     const { lease } = this.#confirmer;
-    if (lease.ended.aborted) return this.#markLost("its session is over");
-    if (interruptedLocks.has(this)) return this.#markLost("its client is closing");
+    if (lease.ended.aborted) return this.#markLost(this.#explainSessionEnd());
+    if (interruptedLocks.has(this)) return this.#markLost(lossOf("lock-client-closing"));
     const holdLeftMs = this.#holdLeftMs();
-    if (holdLeftMs <= 0)
-      return this.#markLost(`${REASONS["lock-held-too-long"].words} (${this.#holdMsMax} ms)`, "lock-held-too-long");
+    if (holdLeftMs <= 0) return this.#markLost(this.#heldTooLong());
     const endsInMs = Math.min(lease.endsInMs(), this.#localLease.endsInMs());
-    if (!(endsInMs > 0)) return this.#markLost("the log did not confirm it in time");
+    if (!(endsInMs > 0)) return this.#markLost(lossOf(this.#isRevoked ? "lock-revoked" : "lock-not-confirmed"));
     const leftMs = this.#leaseLeftMs();
     const jeopardyMs = localLeaseMs(this.#confirmationTtlMs, this.#drift) * JEOPARDY_FRACTION;
     const wasInDoubt = this.#isInDoubt;
-    this.#isInDoubt = !(leftMs > 0);
+    const certainMs = this.#certainMs(leftMs);
+    this.#isInDoubt = !(certainMs > 0);
     if (this.#isInDoubt && !wasInDoubt) this.#confirmer.confirm();
-    this.#changeState(leftMs < jeopardyMs || this.#isRevoked ? "jeopardy" : "held");
+    this.#changeState(leftMs < jeopardyMs || this.#isInDoubt || this.#isRevoked ? "jeopardy" : "held");
     // Check again when the state can change next. Without the added microsecond, rounding could
     // make the timer fire too early, again and again.
     const changeInMs = leftMs >= jeopardyMs ? leftMs - jeopardyMs : leftMs > 0 ? leftMs : endsInMs;
-    if (!this.#isOver()) this.#scheduleCheck(Math.min(changeInMs, holdLeftMs) + 0.001);
+    if (!this.#isOver())
+      this.#scheduleCheck(Math.min(changeInMs, holdLeftMs, this.#isInDoubt ? Infinity : certainMs) + 0.001);
   }
 
   #scheduleCheck(ms: number): void {
@@ -286,31 +295,46 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   }
 
   #lostError(): Error {
-    return lostError(
-      this.names.join(", "),
-      this.token,
-      this.#whyLost,
-      this.#confirmer.lastError ?? undefined,
-      this.#lossReason,
-    );
+    return lostError(this.names.join(", "), this.token, this.#loss, this.#confirmer.lastError ?? undefined);
+  }
+
+  #explainSessionEnd(): Loss {
+    return lossOf(leasedRunsOf(this.#confirmer.caller).isClosing ? "lock-client-closing" : "lock-session-ended");
+  }
+
+  /** While the session lives, only a deadline or a forced release ends a claim without its holder. */
+  #explainEndInLog(): Loss {
+    if (this.#confirmer.isReplaced || this.#confirmer.lease.ended.aborted) return this.#explainSessionEnd();
+    if (this.#holdLease !== null && !(this.#holdLease.remainingMs() > 0)) return this.#heldTooLong();
+    this.#isRevoked = true;
+    return lossOf("lock-revoked");
+  }
+
+  #heldTooLong(): Loss {
+    return lossOf("lock-held-too-long", ` (${this.#holdMsMax} ms)`);
   }
 
   #leaseLeftMs(): number {
     return Math.min(this.#confirmer.lease.remainingMs(), this.#localLease.remainingMs());
   }
 
+  /** The time for which the log certainly keeps the claim, even if a step of the wall clock was a pause. */
+  #certainMs(leaseLeftMs: number = this.#leaseLeftMs()): number {
+    return Math.min(leaseLeftMs, this.#holdLease?.remainingMs() ?? Infinity);
+  }
+
   #holdLeftMs(): number {
     if (this.#holdEndMs === Infinity) return Infinity;
-    return this.#holdEndMs - this.#confirmer.lease.clock.read().elapsedMsMin;
+    const ownMs = this.#holdEndMs - this.#confirmer.lease.clock.read().elapsedMsMin;
+    return Math.min(ownMs, this.#holdLease?.endsInMs() ?? Infinity);
   }
 
   #isOver(): boolean {
     return this.#lastState === "lost" || this.#lastState === "released";
   }
 
-  #markLost(why: string, reason: Reason | null = null): void {
-    this.#lossReason = reason;
-    this.#stopConfirming(why);
+  #markLost(loss: Loss): void {
+    this.#stopConfirming(loss);
     this.#lastState = "lost";
     this.#lossController.abort(this.#lostError());
     // If the session is still alive, the log would keep the lock for this holder, which must not
@@ -320,8 +344,8 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     this.#notifyListeners();
   }
 
-  #stopConfirming(why: string): void {
-    this.#whyLost = why;
+  #stopConfirming(loss: Loss): void {
+    this.#loss = loss;
     this.#cancelTimer?.();
     this.#confirmer.remove(this);
   }
@@ -346,7 +370,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
       confirmer.dequeuer.noteReply(sentMs);
       const result = decodeResult(reply.bytes);
       if (result.kind !== "released") throw unexpectedAnswerError("release", result.kind);
-      this.#whyLost = result.released ? WAS_RELEASED : "the log had ended the claim before its release";
+      this.#loss = result.released ? WAS_RELEASED : this.#explainEndInLog();
     } catch (error) {
       // If the session has ended, the log has released the lock.
       if (confirmer.lease.ended.aborted) return;

@@ -26,7 +26,8 @@ export interface AcquireOptions extends CallOptions {
   readonly delayMs?: number;
   /**
    * The longest time to hold the lock, in milliseconds from when the caller gets it. The lock is then lost: its signal
-   * aborts, `assertHeld` throws, and the next waiter gets it after `delayMs`. The default is 0, which means no limit.
+   * aborts, `assertHeld` throws, and the next waiter gets it after `delayMs`. If the holder is blocked or dead, the
+   * cluster ends the lock about half a second later. The default is 0, which means no limit.
    */
   readonly holdMsMax?: number;
   /**
@@ -48,6 +49,39 @@ export interface IfAvailableOptions extends AcquireOptions {
    * `acquire` throws `DEADLINE`, so the code after it never runs without the lock.
    */
   readonly ifAvailable: boolean | undefined;
+}
+
+/** Options of `lease`. */
+export interface LeaseOptions extends Omit<AcquireOptions, "holdMsMax"> {
+  /** For how long the lease lasts unless somebody extends it, in milliseconds: from 100 to 86,400,000. */
+  readonly ttlMs: number;
+  /** Does not wait for a busy lock, but throws `DEADLINE` at once. */
+  readonly ifAvailable?: boolean | undefined;
+  /**
+   * A new random UUID, such as `crypto.randomUUID()` returns. A call with the same `requestId`, in any process, gets the
+   * same lease or the same place in the queue. Keep it as secret as the lease's id.
+   */
+  readonly requestId?: string;
+}
+
+/** Options of `extend`. */
+export interface ExtendOptions extends CallOptions {
+  /** The lease then lasts at least this long from now. The default is the `ttlMs` with which it was requested. */
+  readonly ttlMs?: number;
+}
+
+/** A grant of locks that belongs to no session. It ends at its deadline, or when somebody releases it. */
+export interface Lease {
+  /** Any process that has this id, and the right to the locks, can extend or release the lease. Nobody can guess it. */
+  readonly id: string;
+  /** The fencing token. An extension keeps it. */
+  readonly token: number;
+  /** Names of the locks, sorted. */
+  readonly names: readonly string[];
+  /** For how long the holder may rely on the locks, in milliseconds from the start of the call that returned this object. */
+  readonly validMs: number;
+  /** Returns for how many milliseconds from now the holder may rely on the locks. It knows of no later extension or release. */
+  remainingMs(): number;
 }
 
 /** A lock with its holders and waiters, and the log time at which they were listed. */
@@ -136,6 +170,24 @@ export interface LockClient {
     work: (held: HeldLock) => T | Promise<T>,
     options?: AcquireOptions,
   ): Promise<T>;
+  /**
+   * Waits in the queue as `acquire` does, and returns a lease, which outlives this client.
+   *
+   * @example
+   * ```ts
+   * import { connect } from "quorate";
+   *
+   * await using q = connect();
+   * const { id, token } = await q.lock.lease("checkout/17", { ttlMs: 30_000 });
+   * console.log("work with the fencing token", token);
+   * await q.lock.release(id); // in this process, or in any other
+   * ```
+   */
+  lease(names: string | readonly string[], options: LeaseOptions): Promise<Lease>;
+  /** Extends a lease. Throws `LOCK_LOST` with the reason `lease-ended` or `lock-revoked` if that is too late. */
+  extend(id: string, options?: ExtendOptions): Promise<Lease>;
+  /** Releases a lease, without a lock delay. Returns false if it had ended already. */
+  release(id: string, options?: CallOptions): Promise<boolean>;
   /** Returns the holders and waiters of one lock. */
   describe(name: string, options?: ReadOptions): Promise<LockListing>;
   /**
@@ -153,7 +205,7 @@ export interface LockClient {
   validate(name: string, token: number, options?: ReadOptions): Promise<boolean>;
   /**
    * Takes a lock away from the holder of `token`, or from `allHolders`. The lock becomes free once they have released it. If a
-   * holder does not respond, it loses the lock after the time to live of its session. The lock then
+   * holder does not respond, it loses the lock after the time to live of its session, or at the end of its lease. The lock then
    * stays closed for the lock delay. With `now`, the lock is free immediately.
    */
   forceRelease(name: string, options: ForceOptions): Promise<readonly ForcedClaim[]>;

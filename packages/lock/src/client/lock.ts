@@ -2,6 +2,7 @@ import {
   argument,
   type Clock,
   errorAfterWorkBegan,
+  LeaseClock,
   type LeasedRuns,
   leasedRunsOf,
   QuorateError,
@@ -9,6 +10,7 @@ import {
 } from "@quorate/base";
 import {
   type Caller,
+  type CallOptions,
   callOptionsOf,
   defaultTimeoutOf,
   DRIFT_DEFAULT,
@@ -23,11 +25,23 @@ import { LISTED_LOCKS_MAX, LOCK_NAME_LENGTH_MAX, PERMITS_MAX } from "../machine/
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { decodeAnswer, type AuditEntry, type LockAnswer, type LockQuery, encodeQuery } from "../machine/query.ts";
 import { ClaimConfirmer } from "./claim-confirmer.ts";
-import { acquireClaim, type Acquisition } from "./acquire.ts";
+import { acquireClaim, deadlineOfHold } from "./acquire.ts";
+import type { Acquisition } from "./claim-request.ts";
 import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
 import { closingError, unexpectedAnswerError } from "./errors.ts";
 import { type HeldLock, interruptHolder } from "./held-lock.ts";
-import type { AcquireOptions, ForceOptions, IfAvailableOptions, LockClient, LockListing } from "./lock-client.ts";
+import { Leases } from "./lease.ts";
+import { decodeLeaseId, drawSecret, secretOfRequestId } from "./lease-id.ts";
+import type {
+  AcquireOptions,
+  ExtendOptions,
+  ForceOptions,
+  IfAvailableOptions,
+  Lease,
+  LeaseOptions,
+  LockClient,
+  LockListing,
+} from "./lock-client.ts";
 import { SharedListings } from "./shared-listings.ts";
 
 /**
@@ -48,6 +62,8 @@ export interface LockClientOptions {
    * The default is empty.
    */
   readonly owner?: string;
+  /** Returns 32 hexadecimal digits for the id of a lease. The default is a cryptographic source; only a simulation has another. */
+  readonly drawSecret?: () => string;
 }
 
 /**
@@ -77,8 +93,12 @@ class CallerLocks implements LockClient {
   readonly #confirmers = new WeakMap<SessionLease, ClaimConfirmer>();
   readonly #listings: SharedListings;
   readonly #runs: LeasedRuns;
+  readonly #drawSecret: () => string;
+  #leases: Leases | null = null;
 
-  constructor(caller: Caller, clock: Clock, { drift = DRIFT_DEFAULT, owner = "" }: LockClientOptions) {
+  constructor(caller: Caller, clock: Clock, options: LockClientOptions) {
+    const { drift = DRIFT_DEFAULT, owner = "" } = options;
+    this.#drawSecret = options.drawSecret ?? drawSecret;
     this.#caller = caller;
     this.#clock = clock;
     this.#drift = drift;
@@ -136,6 +156,29 @@ class CallerLocks implements LockClient {
     });
   }
 
+  async lease(names: string | readonly string[], options: LeaseOptions): Promise<Lease> {
+    const { ttlMs, requestId } = options;
+    const secret = requestId === undefined ? this.#drawSecret() : secretOfRequestId(requestId);
+    const acquisition = this.#createAcquisition(names, options, options.ifAvailable ? "throw" : "wait");
+    return this.#getLeases().acquire({
+      ...acquisition,
+      deadline: { ttlMs, secret },
+      isRepeatable: requestId !== undefined,
+    });
+  }
+
+  async extend(id: string, options: ExtendOptions = {}): Promise<Lease> {
+    return this.#getLeases().extend(decodeLeaseId(id), options.ttlMs ?? 0, callOptionsOf(options));
+  }
+
+  async release(id: string, options: CallOptions = {}): Promise<boolean> {
+    return this.#getLeases().release(decodeLeaseId(id), callOptionsOf(options));
+  }
+
+  #getLeases(): Leases {
+    return (this.#leases ??= new Leases(this.#caller, new LeaseClock(this.#clock), this.#drift));
+  }
+
   async describe(name: string, options: ReadOptions = {}): Promise<LockListing> {
     const { answer, logTimeMs } = await this.#ask("describe", { kind: "describe", lock: checkName(name) }, options);
     return { ...answer.lock, logTimeMs };
@@ -174,15 +217,27 @@ class CallerLocks implements LockClient {
     options: AcquireOptions,
     ifBusy: Acquisition["ifBusy"],
   ): Promise<HeldLock | null> {
+    const held = await acquireClaim(this.#createAcquisition(names, options, ifBusy));
+    if (held === null || !this.#runs.isClosing) return held;
+    void this.#release(held);
+    throw closingError(held.names.join(", "));
+  }
+
+  #createAcquisition(
+    names: string | readonly string[],
+    options: AcquireOptions,
+    ifBusy: Acquisition["ifBusy"],
+  ): Acquisition {
     const caller = this.#caller;
     const clock = this.#clock;
     const drift = this.#drift;
     const { delayMs = DELAY_MS_DEFAULT, value = this.#owner, timeoutMs = this.#defaultTimeoutMs, signal } = options;
+    const { holdMsMax = 0 } = options;
     const wants = createWants(typeof names === "string" ? [names] : names, options);
     if (this.#runs.isClosing) throw closingError(wants.map((want) => want.lock).join(", "));
     const claim = (claimNumbers.get(caller) ?? 0) + 1;
     claimNumbers.set(caller, claim);
-    const held = await acquireClaim({
+    return {
       caller,
       clock,
       getConfirmer: (lease) => this.#getConfirmer(lease),
@@ -191,16 +246,14 @@ class CallerLocks implements LockClient {
       ifBusy,
       listings: this.#listings,
       delayMs,
-      holdMsMax: options.holdMsMax ?? 0,
+      holdMsMax,
+      deadline: deadlineOfHold(holdMsMax, drift),
       value,
       timeoutMs,
       signal,
       onDelayed: options.onDelayed,
       drift,
-    });
-    if (held === null || !this.#runs.isClosing) return held;
-    void this.#release(held);
-    throw closingError(held.names.join(", "));
+    };
   }
 
   #getConfirmer(lease: SessionLease): ClaimConfirmer {

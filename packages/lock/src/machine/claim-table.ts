@@ -1,10 +1,10 @@
-import type { Claim, Want } from "./claim.ts";
+import { type Claim, isLease, type Want } from "./claim.ts";
 import type { LockCounter } from "./counts.ts";
 import { ClaimEndTimes } from "./delay.ts";
 import { LockQueue } from "./lock-queue.ts";
 
 /**
- * All claims (requests for locks, waiting or granted), with indexes by lock, by session and by end
+ * All claims (requests for locks, waiting or granted), with indexes by lock, by session, by secret and by end
  * time. A snapshot contains the claims, but not the indexes. When a replica restores a snapshot, it
  * creates the indexes again.
  */
@@ -20,10 +20,12 @@ export class ClaimTable {
   /** Null unless a node reports metrics of these claims. */
   counter: LockCounter | null = null;
   /**
-   * The sequence number of each claim, by session and claim id. Lost claims are left out, because
-   * they no longer have an owner.
+   * The sequence number of each claim, by session and claim id. Leases and lost claims are left out, because
+   * no session owns them.
    */
   readonly #bySession = new Map<number, Map<number, number>>();
+  /** The sequence number of each claim that is or will be a lease, unless it is lost. */
+  readonly #bySecret = new Map<string, number>();
   readonly #onChanged: (claim: Claim) => void;
 
   /** @param onChanged - called for every claim that was added, changed or removed. */
@@ -36,6 +38,16 @@ export class ClaimTable {
     return sequence === undefined ? null : this.getClaim(sequence);
   }
 
+  findBySecret(secret: string): Claim | null {
+    const sequence = this.#bySecret.get(secret);
+    return sequence === undefined ? null : this.getClaim(sequence);
+  }
+
+  /** Includes the claims that will become leases. */
+  countLeases(): number {
+    return this.#bySecret.size;
+  }
+
   getClaim(sequence: number): Claim {
     const claim = this.claims.get(sequence);
     if (claim === undefined) throw new Error(`a queue names claim ${sequence}, which is not in the table`);
@@ -44,7 +56,14 @@ export class ClaimTable {
 
   /** Returns the waiting and the held claims of a session, in log order. */
   listClaims(session: number): readonly Claim[] {
-    return [...(this.#bySession.get(session)?.values() ?? [])].map((sequence) => this.getClaim(sequence));
+    // A claim that the session has taken over is indexed after later ones, but not on a replica that has restored an image.
+    const sequences = [...(this.#bySession.get(session)?.values() ?? [])].sort((a, b) => a - b);
+    return sequences.map((sequence) => this.getClaim(sequence));
+  }
+
+  /** Returns the leases that are held or revoked, in log order. */
+  listLeases(): readonly Claim[] {
+    return [...this.claims.values()].filter((claim) => isLease(claim) && claim.state !== "lost");
   }
 
   countClaims(session: number): number {
@@ -61,18 +80,14 @@ export class ClaimTable {
       if (claim.state === "queued") lock.enqueue(claim, want);
       else lock.occupy(claim, want);
     }
-    if (claim.state !== "lost") {
-      const ids = this.#bySession.get(claim.session);
-      if (ids === undefined) this.#bySession.set(claim.session, new Map([[claim.id, claim.sequence]]));
-      else ids.set(claim.id, claim.sequence);
-    }
+    if (claim.state !== "lost") this.#noteOwner(claim);
     this.endTimes.set(claim.sequence, claim.endsAtMs);
     this.#onChanged(claim);
   }
 
   /**
    * Replaces a claim by a changed copy of it. The state of the copy is the same, or a later one in
-   * this order: queued → held → revoked → lost.
+   * this order: queued → held → revoked → lost. The copy may have another owner.
    */
   replace(claim: Claim): void {
     const before = this.getClaim(claim.sequence);
@@ -83,6 +98,10 @@ export class ClaimTable {
     if (claim.state === "lost") {
       for (const want of claim.wants) this.locks.get(want.lock)!.loseHolder(claim, want);
       this.#forgetOwner(claim);
+    } else if (claim.session !== before.session || claim.id !== before.id) {
+      this.#forgetOwner(before);
+      this.#noteOwner(claim);
+      this.#onChanged(before);
     }
     this.endTimes.set(claim.sequence, claim.endsAtMs);
     this.#onChanged(claim);
@@ -110,7 +129,16 @@ export class ClaimTable {
     return lock === undefined ? want : { ...want, lock: lock.name };
   }
 
+  #noteOwner(claim: Claim): void {
+    if (claim.deadline?.secret) this.#bySecret.set(claim.deadline.secret, claim.sequence);
+    if (isLease(claim)) return;
+    const ids = this.#bySession.get(claim.session);
+    if (ids === undefined) this.#bySession.set(claim.session, new Map([[claim.id, claim.sequence]]));
+    else ids.set(claim.id, claim.sequence);
+  }
+
   #forgetOwner(claim: Claim): void {
+    if (claim.deadline?.secret) this.#bySecret.delete(claim.deadline.secret);
     const ids = this.#bySession.get(claim.session);
     ids?.delete(claim.id);
     if (ids?.size === 0) this.#bySession.delete(claim.session);

@@ -19,7 +19,7 @@ export interface Want {
 /**
  * State of a claim.
  * - `queued`: the claim waits.
- * - `held`: the claim was granted.
+ * - `held`: the claim was granted. If it has a deadline, that is `endsAtMs`.
  * - `revoked`: a forced release revoked the grant. The holder must release the claim before
  *   `endsAtMs`.
  * - `lost`: the holder disappeared without releasing the claim. Its locks stay closed until
@@ -41,8 +41,9 @@ export interface Claim {
    * orders all claims.
    */
   readonly sequence: number;
+  /** A lease has its own `sequence` here, which is the id of no session. */
   readonly session: number;
-  /** Number that the client chose, unique within its session. */
+  /** Number that the client chose, unique within its session; `LEASE_CLAIM` for a lease. */
   readonly id: number;
   /** Sorted by the name of the lock. Each lock occurs only once. */
   readonly wants: readonly Want[];
@@ -64,8 +65,29 @@ export interface Claim {
   readonly queuedAtMs: number;
   /** Log time of the grant; 0 while the claim waits. */
   readonly grantedAtMs: number;
-  /** Log time at which the state `revoked` or `lost` ends; 0 in the other states. */
+  /** Log time at which the present state ends; 0 while the claim waits, or is held without a deadline. */
   readonly endsAtMs: number;
+  /** Absent unless the claim ends by itself. */
+  readonly deadline?: Deadline | undefined;
+}
+
+/** The terms of a claim that ends by itself (lock rule 7). */
+export interface Deadline {
+  /** For how long the claim is held, in milliseconds of log time from when its owner collects the grant. */
+  readonly ttlMs: number;
+  /**
+   * 32 hexadecimal digits that the requester has drawn. With them, the claim leaves its session when it is collected, and is
+   * then a _lease_. Empty if the claim stays with its session. No query may return it.
+   */
+  readonly secret: string;
+}
+
+/** The `id` of every lease. So listings keep the form that clients of 0.8.0 read. */
+export const LEASE_CLAIM: number = Number.MAX_SAFE_INTEGER;
+
+/** Whether the claim belongs to no session. */
+export function isLease({ id, session, sequence }: Claim): boolean {
+  return id === LEASE_CLAIM && session === sequence;
 }
 
 /** Whether the claim has its locks: it is held, or revoked but not yet ended. */

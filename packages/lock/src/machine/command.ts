@@ -17,12 +17,13 @@ import {
   type Versions,
 } from "@quorate/base";
 
-import type { LockMode, Want } from "./claim.ts";
+import type { Deadline, LockMode, Want } from "./claim.ts";
 import {
   SESSION_TTL_MS_MAX,
   CONFIRMED_CLAIMS_MAX,
   DELAY_MS_MAX,
   FORCED_CLAIMS_MAX,
+  LEASE_TTL_MS_MAX,
   LOCK_NAME_LENGTH_MAX,
   PERMITS_MAX,
   REASON_LENGTH_MAX,
@@ -38,7 +39,8 @@ import { checkStatus, type ClaimStatus, decodeStatus, encodeStatus } from "./sta
 export type LockCommand =
   /**
    * Adds a claim to the queues of its locks. With `wait` false, the claim is granted immediately or
-   * not created. If the claim already exists, the command returns its status.
+   * not created. If the claim already exists, the command returns its status. With a `deadline`, it also does what
+   * `collect` does. If a claim with its secret exists, it is a repetition of that claim's request (lock rule 10).
    */
   | {
       readonly kind: "acquire";
@@ -58,7 +60,14 @@ export type LockCommand =
        */
       readonly sessionTtlMs: number;
       readonly value: Uint8Array;
+      readonly deadline?: Deadline | undefined;
     }
+  /** Starts the deadline of a held claim, or starts it again. Returns the claim's status, or the lease that it has become. */
+  | { readonly kind: "collect"; readonly claim: number }
+  /** Moves the deadline of a lease to at least `ttlMs` from now. 0 stands for the time to live that it was requested with. */
+  | { readonly kind: "extend"; readonly lease: LeaseKey; readonly ttlMs: number }
+  /** Releases a lease. */
+  | { readonly kind: "release-lease"; readonly lease: LeaseKey }
   /** Cancels a waiting claim. Releases it if it was granted in the meantime. */
   | { readonly kind: "cancel"; readonly claim: number }
   /** Cancels those of the claims that still wait, and then returns the status of all, as `confirm` does. */
@@ -86,16 +95,33 @@ export type LockCommand =
   /** Changes the value that a holder publishes. */
   | { readonly kind: "proclaim"; readonly claim: number; readonly token: number; readonly value: Uint8Array };
 
+/** What the id of a lease contains. A command concerns a lease only if all fields match (lock rule 9). */
+export interface LeaseKey {
+  /** `Claim.sequence`. A requester that gives up before it knows that number releases with 0, which matches any claim. */
+  readonly sequence: number;
+  readonly secret: string;
+  /** Sorted. A node checks the sender's rights by them. */
+  readonly locks: readonly string[];
+}
+
 /**
  * Why an acquire command was refused.
  * - `no-session`: the session does not exist or has ended.
  * - `claim-in-use`: the session has another claim with this number.
  * - `permits-differ`: the semaphore is in use with a different size.
  * - `locks-max`: `LOCKS_MAX` or `CLAIMS_MAX` is reached.
- * - `waiters-max`, `claims-per-session-max`: the limit of that name in `limits.ts` is reached.
+ * - `waiters-max`, `claims-per-session-max`, `leases-max`: the limit of that name in `limits.ts` is reached.
+ * - `secret-in-use`: a claim with this secret has other terms.
  */
 export type LockRefusal =
-  "no-session" | "claim-in-use" | "permits-differ" | "locks-max" | "waiters-max" | "claims-per-session-max";
+  | "no-session"
+  | "claim-in-use"
+  | "permits-differ"
+  | "locks-max"
+  | "waiters-max"
+  | "claims-per-session-max"
+  | "leases-max"
+  | "secret-in-use";
 
 /** A claim that a forced release revoked or removed. */
 export interface ForcedClaim {
@@ -110,8 +136,8 @@ export interface ForcedClaim {
 }
 
 /**
- * Results of the commands. An `acquire` returns `claim`, `busy` or `refused`. Each other command
- * has one kind of result.
+ * Results of the commands. An `acquire` returns `claim`, `lease`, `busy` or `refused`, and a `collect` one of the first
+ * two. Each other command has one kind of result.
  */
 export type LockResult =
   | { readonly kind: "claim"; readonly session: number; readonly status: ClaimStatus }
@@ -121,6 +147,14 @@ export type LockResult =
    */
   | { readonly kind: "busy"; readonly delayedUntilMs: number }
   | { readonly kind: "refused"; readonly reason: LockRefusal }
+  /** `remainingMs` is the log time from this step to the deadline. The numbers are 0 if the lease has ended. */
+  | {
+      readonly kind: "lease";
+      readonly state: (typeof LEASE_STATES)[number];
+      readonly sequence: number;
+      readonly token: number;
+      readonly remainingMs: number;
+    }
   | { readonly kind: "cancelled"; readonly was: "queued" | "held" | "none" }
   | { readonly kind: "released"; readonly released: boolean }
   | { readonly kind: "confirmed"; readonly session: number; readonly statuses: readonly ClaimStatus[] }
@@ -136,7 +170,10 @@ const REFUSALS: readonly LockRefusal[] = [
   "locks-max",
   "waiters-max",
   "claims-per-session-max",
+  "leases-max",
+  "secret-in-use",
 ];
+const LEASE_STATES = ["ended", "held", "revoked"] as const;
 const STATES_BEFORE_CANCEL = ["queued", "held", "none"] as const;
 
 export const checkId: Check<number> = checkInt(1, NUMBER_MAX);
@@ -170,6 +207,36 @@ const checkWants: Check<readonly (readonly [string, number, number, number])[]> 
   return wants;
 };
 
+const checkSecret: Check<string> = (value) => {
+  const secret = expectText(value, 32);
+  if (!/^[\da-f]{32}$/u.test(secret)) throw new TypeError("the secret of a lease is not 32 hexadecimal digits");
+  return secret;
+};
+
+export type DeadlineTuple = readonly [ttlMs: number, secret: string];
+
+/** `holdMsMax` has no upper limit, because its claim ends with its session. */
+export const checkDeadline: Check<DeadlineTuple> = (value) => {
+  const [ttlMs, secret] = checkTuple(checkId, checkText(32))(value);
+  return secret === "" ? [ttlMs, secret] : [checkInt(1, LEASE_TTL_MS_MAX)(ttlMs), checkSecret(secret)];
+};
+
+type LeaseKeyTuple = readonly [sequence: number, secret: string, locks: readonly string[]];
+
+export const checkLeaseKey: Check<LeaseKeyTuple> = checkTuple(
+  checkCount,
+  checkSecret,
+  checkList(checkLockName, LOCKS_PER_CLAIM_MAX),
+);
+
+export function encodeLeaseKey({ sequence, secret, locks }: LeaseKey): LeaseKeyTuple {
+  return [sequence, secret, locks];
+}
+
+export function decodeLeaseKey([sequence, secret, locks]: LeaseKeyTuple): LeaseKey {
+  return { sequence, secret, locks };
+}
+
 const commandTuples = tupleCodec(
   checkKinds({
     1: checkTuple(
@@ -187,6 +254,19 @@ const commandTuples = tupleCodec(
     5: checkTuple(checkOneOf(5), checkLockName, checkCount, checkBoolean, checkText(REASON_LENGTH_MAX)),
     6: checkTuple(checkOneOf(6), checkId, checkId, checkBytes(VALUE_BYTES_MAX)),
     7: checkTuple(checkOneOf(7), checkList(checkId, CONFIRMED_CLAIMS_MAX)),
+    8: checkTuple(
+      checkOneOf(8),
+      checkId,
+      checkWants,
+      checkBoolean,
+      checkDuration(DELAY_MS_MAX),
+      checkDuration(SESSION_TTL_MS_MAX),
+      checkBytes(VALUE_BYTES_MAX),
+      checkDeadline,
+    ),
+    9: checkTuple(checkOneOf(9), checkId),
+    10: checkTuple(checkOneOf(10), checkLeaseKey, checkInt(0, LEASE_TTL_MS_MAX)),
+    11: checkTuple(checkOneOf(11), checkLeaseKey),
   }),
 );
 
@@ -207,20 +287,29 @@ export function decodeWants(value: unknown): readonly Want[] {
 
 /** The first version of the machine that has the command `dequeue`. */
 export const DEQUEUES_SINCE = 3;
+/** The first version of the machine whose claims can have deadlines. */
+export const DEADLINES_SINCE = 4;
 
 export const lockCommandVersions: Versions<LockCommand, "lock"> = /* @__PURE__ */ commandVersions<
   LockCommand,
   "lock",
-  LockCommand["kind"]
->(({ kind }) => kind, {
-  acquire: { since: { lock: 1 } },
-  cancel: { since: { lock: 1 } },
-  release: { since: { lock: 1 } },
-  confirm: { since: { lock: 1 } },
-  force: { since: { lock: 1 } },
-  proclaim: { since: { lock: 1 } },
-  dequeue: { since: { lock: DEQUEUES_SINCE } },
-});
+  LockCommand["kind"] | "acquire-with-deadline"
+>(
+  (command) => (command.kind === "acquire" && command.deadline !== undefined ? "acquire-with-deadline" : command.kind),
+  {
+    acquire: { since: { lock: 1 } },
+    cancel: { since: { lock: 1 } },
+    release: { since: { lock: 1 } },
+    confirm: { since: { lock: 1 } },
+    force: { since: { lock: 1 } },
+    proclaim: { since: { lock: 1 } },
+    dequeue: { since: { lock: DEQUEUES_SINCE } },
+    "acquire-with-deadline": { since: { lock: DEADLINES_SINCE } },
+    collect: { since: { lock: DEADLINES_SINCE } },
+    extend: { since: { lock: DEADLINES_SINCE } },
+    "release-lease": { since: { lock: DEADLINES_SINCE } },
+  },
+);
 
 /** Encodes and decodes commands. Decoding throws `TypeError` if a limit is exceeded. Clients import only their half of each codec. */
 export const commandCodec: Codec<LockCommand> = { encode: encodeCommand, decode: decodeCommand };
@@ -228,9 +317,18 @@ export const commandCodec: Codec<LockCommand> = { encode: encodeCommand, decode:
 export function encodeCommand(command: LockCommand): Uint8Array {
   switch (command.kind) {
     case "acquire": {
-      const { claim, wants, wait, delayMs, sessionTtlMs, value } = command;
-      return commandTuples.encode([1, claim, encodeWants(wants), wait, delayMs, sessionTtlMs, value]);
+      const { claim, wants, wait, delayMs, sessionTtlMs, value, deadline } = command;
+      const terms = [claim, encodeWants(wants), wait, delayMs, sessionTtlMs, value] as const;
+      return commandTuples.encode(
+        deadline === undefined ? [1, ...terms] : [8, ...terms, [deadline.ttlMs, deadline.secret]],
+      );
     }
+    case "collect":
+      return commandTuples.encode([9, command.claim]);
+    case "extend":
+      return commandTuples.encode([10, encodeLeaseKey(command.lease), command.ttlMs]);
+    case "release-lease":
+      return commandTuples.encode([11, encodeLeaseKey(command.lease)]);
     case "cancel":
       return commandTuples.encode([2, command.claim]);
     case "release":
@@ -265,6 +363,17 @@ function decodeCommand(bytes: Uint8Array): LockCommand {
       return { kind: "proclaim", claim: tuple[1], token: tuple[2], value: tuple[3] };
     case 7:
       return { kind: "dequeue", claims: tuple[1] };
+    case 8: {
+      const [, claim, wants, wait, delayMs, sessionTtlMs, value, [ttlMs, secret]] = tuple;
+      const deadline = { ttlMs, secret };
+      return { kind: "acquire", claim, wants: decodeWants(wants), wait, delayMs, sessionTtlMs, value, deadline };
+    }
+    case 9:
+      return { kind: "collect", claim: tuple[1] };
+    case 10:
+      return { kind: "extend", lease: decodeLeaseKey(tuple[1]), ttlMs: tuple[2] };
+    case 11:
+      return { kind: "release-lease", lease: decodeLeaseKey(tuple[1]) };
   }
 }
 
@@ -278,6 +387,7 @@ const resultTuples = tupleCodec(
     6: checkTuple(checkOneOf(6), checkCount, checkList(checkStatus, CONFIRMED_CLAIMS_MAX)),
     7: checkTuple(checkOneOf(7), checkList(checkTuple(checkId, checkId, checkId, checkLogTime), FORCED_CLAIMS_MAX)),
     8: checkTuple(checkOneOf(8), checkBoolean),
+    9: checkTuple(checkOneOf(9), checkInt(0, LEASE_STATES.length - 1), checkCount, checkCount, checkLogTime),
   }),
 );
 
@@ -305,6 +415,14 @@ function encodeResult(result: LockResult): Uint8Array {
       ]);
     case "proclaimed":
       return resultTuples.encode([8, result.proclaimed]);
+    case "lease":
+      return resultTuples.encode([
+        9,
+        LEASE_STATES.indexOf(result.state),
+        result.sequence,
+        result.token,
+        result.remainingMs,
+      ]);
   }
 }
 
@@ -330,5 +448,13 @@ export function decodeResult(bytes: Uint8Array): LockResult {
       };
     case 8:
       return { kind: "proclaimed", proclaimed: tuple[1] };
+    case 9:
+      return {
+        kind: "lease",
+        state: LEASE_STATES[tuple[1]]!,
+        sequence: tuple[2],
+        token: tuple[3],
+        remainingMs: tuple[4],
+      };
   }
 }

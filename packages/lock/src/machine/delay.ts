@@ -1,8 +1,8 @@
 import { createSortedMap, type SortedMap } from "@quorate/base";
-import type { Claim } from "./claim.ts";
+import { type Claim, isLease } from "./claim.ts";
 
 /**
- * End times of revoked and lost claims. A revoked claim ends when the log's last confirmation to
+ * End times of claims. A held claim ends at its deadline, if it has one. A revoked claim ends when the log's last confirmation to
  * its holder has expired. A lost claim ends at the end of its lock delay.
  *
  * Source for lock delays: M. Burrows, "The Chubby lock service for loosely-coupled distributed
@@ -57,5 +57,7 @@ export function asLost(claim: Claim, logTimeMs: number): Claim | null {
  * log to confirm the claim. All earlier confirmations have expired by `endsAtMs`.
  */
 export function asRevoked(claim: Claim, logTimeMs: number): Claim {
-  return { ...claim, state: "revoked", endsAtMs: logTimeMs + claim.sessionTtlMs };
+  // The holder of a lease gets no confirmations, so it may rely on the lock until the deadline.
+  const confirmedUntilMs = isLease(claim) ? Infinity : logTimeMs + claim.sessionTtlMs;
+  return { ...claim, state: "revoked", endsAtMs: Math.min(confirmedUntilMs, claim.endsAtMs || Infinity) };
 }

@@ -1,3 +1,4 @@
+import { isLease } from "./claim.ts";
 import type { ClaimTable } from "./claim-table.ts";
 import { DESCRIBED_VALUE_BYTES_MAX, LOCK_LIMITS } from "./limits.ts";
 import type { DescribedClaim, DescribedLock } from "./query.ts";
@@ -60,5 +61,6 @@ function describeClaim(table: ClaimTable, lock: string, sequence: number): Descr
   const { session, id, state, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs } = claim;
   const { mode, permits } = findWant(claim, lock);
   const value = claim.value.subarray(0, DESCRIBED_VALUE_BYTES_MAX);
-  return { session, claim: id, state, mode, permits, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs, value };
+  const owner = { session, claim: id, ...(isLease(claim) ? { isLease: true as const } : {}) };
+  return { ...owner, state, mode, permits, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs, value };
 }

@@ -35,6 +35,6 @@ export function findLeader(table: ClaimTable, lock: string): Leader | null {
     }
   }
   if (leader === null) return null;
-  const { session, token, value, valueRevision, endsAtMs } = leader;
-  return { session, token, value, valueRevision, endsAtMs };
+  const { session, token, value, valueRevision, state, endsAtMs } = leader;
+  return { session, token, value, valueRevision, endsAtMs: state === "revoked" ? endsAtMs : 0 };
 }

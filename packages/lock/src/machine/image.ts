@@ -2,7 +2,7 @@ import { checkBytes, checkInt, checkKinds, checkOneOf, checkTuple, QuorateError,
 import { type Image, recordImage, recordRestore, type Restore } from "@quorate/machine";
 
 import type { Claim, ClaimState } from "./claim.ts";
-import { checkCount, checkId, checkLogTime, decodeWants, encodeWants } from "./command.ts";
+import { checkCount, checkDeadline, checkId, checkLogTime, decodeWants, encodeWants } from "./command.ts";
 import { VALUE_BYTES_MAX } from "./limits.ts";
 import { type AuditEntry, decodeAudit, encodeAudit, checkAudit } from "./query.ts";
 
@@ -12,6 +12,8 @@ const STATES: readonly ClaimState[] = ["queued", "held", "revoked", "lost"];
  * An image contains the state of the lock machine as records. The first record has the number of
  * claims and the number of audit entries. Then come the claims by ascending `sequence`, and the
  * audit entries, oldest first.
+ *
+ * From version 4 on, the deadline of a claim follows its record. If there are leases, the last record has the revision of the image.
  */
 const recordCodec = tupleCodec(
   checkKinds({
@@ -33,6 +35,8 @@ const recordCodec = tupleCodec(
       checkLogTime,
     ),
     3: checkTuple(checkOneOf(3), checkAudit),
+    4: checkTuple(checkOneOf(4), checkDeadline),
+    5: checkTuple(checkOneOf(5), checkCount),
   }),
 );
 
@@ -42,6 +46,8 @@ export interface LockMachineState {
   readonly claims: readonly Claim[];
   /** Oldest first. */
   readonly audit: readonly AuditEntry[];
+  /** The revision of the log when the image was made; absent if there are no leases. */
+  readonly revision?: number | undefined;
 }
 
 /**
@@ -53,10 +59,14 @@ export function lockImage(state: LockMachineState): Image {
   return recordImage(encodeRecords(state));
 }
 
-function* encodeRecords({ claims, audit }: LockMachineState): Generator<Uint8Array> {
+function* encodeRecords({ claims, audit, revision }: LockMachineState): Generator<Uint8Array> {
   yield recordCodec.encode([1, claims.length, audit.length]);
-  for (const claim of claims) yield recordCodec.encode(encodeClaim(claim));
+  for (const claim of claims) {
+    yield recordCodec.encode(encodeClaim(claim));
+    if (claim.deadline !== undefined) yield recordCodec.encode([4, [claim.deadline.ttlMs, claim.deadline.secret]]);
+  }
   for (const entry of audit) yield recordCodec.encode([3, encodeAudit(entry)]);
+  if (revision !== undefined) yield recordCodec.encode([5, revision]);
 }
 
 type ClaimTuple = Extract<ReturnType<typeof recordCodec.decode>, { 0: 2 }>;
@@ -123,12 +133,15 @@ export function lockRestore<M>(make: (state: LockMachineState) => M): Restore<M>
   let counts: readonly [claims: number, audit: number] | null = null;
   const claims: Claim[] = [];
   const audit: AuditEntry[] = [];
+  let revision: number | undefined;
   return recordRestore(
     (bytes) => {
       const tuple = recordCodec.decode(bytes);
       if (tuple[0] === 1) counts = [tuple[1], tuple[2]];
       else if (tuple[0] === 2) claims.push(decodeClaim(tuple));
-      else audit.push(decodeAudit(tuple[1]));
+      else if (tuple[0] === 3) audit.push(decodeAudit(tuple[1]));
+      else if (tuple[0] === 4) claims.push({ ...claims.pop()!, deadline: { ttlMs: tuple[1][0], secret: tuple[1][1] } });
+      else revision = tuple[1];
     },
     () => {
       if (counts === null || counts[0] !== claims.length || counts[1] !== audit.length) {
@@ -138,7 +151,7 @@ export function lockRestore<M>(make: (state: LockMachineState) => M): Restore<M>
           `Restoring the locks: ${claims.length} claims and ${audit.length} audit entries came, but not all, or not as many as the image says. Fetch it again.`,
         );
       }
-      return make({ claims, audit });
+      return make({ claims, audit, revision });
     },
   );
 }

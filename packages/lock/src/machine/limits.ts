@@ -25,6 +25,11 @@ export const PERMITS_MAX = 1_000_000;
 export const DELAY_MS_MAX = 60_000;
 /** Longest time to live of a session that can acquire locks, in milliseconds. */
 export const SESSION_TTL_MS_MAX = 3_600_000;
+/** Shortest and longest time to live of a lease, in milliseconds. */
+export const LEASE_TTL_MS_MIN = 100;
+export const LEASE_TTL_MS_MAX = 86_400_000;
+/** Maximum number of leases, including those that wait. No session bounds them, and sessions must still get locks. */
+export const LEASES_MAX = 50_000;
 /** Maximum size of the value that a claim publishes, in bytes. */
 export const VALUE_BYTES_MAX = 4096;
 /** The description of a lock includes only this many bytes of each claim's value. */
@@ -50,12 +55,16 @@ export const CONFIRMED_LIMIT: Knob = new Knob("locks.confirmedMax", CONFIRMED_CL
 
 /** The limits that a few dozen calls cannot reach, as the machine and the client obey them. Codecs use the constants. */
 export const LOCK_LIMITS: Readonly<
-  Record<"locks" | "waiters" | "claimsPerSession" | "claims" | "confirmed" | "audit" | "described" | "forced", Knob>
+  Record<
+    "locks" | "waiters" | "claimsPerSession" | "claims" | "leases" | "confirmed" | "audit" | "described" | "forced",
+    Knob
+  >
 > = {
   locks: /* @__PURE__ */ new Knob("locks.locksMax", LOCKS_MAX),
   waiters: /* @__PURE__ */ new Knob("locks.waitersMax", WAITERS_MAX),
   claimsPerSession: /* @__PURE__ */ new Knob("locks.claimsPerSessionMax", CLAIMS_PER_SESSION_MAX),
   claims: /* @__PURE__ */ new Knob("locks.claimsMax", CLAIMS_MAX),
+  leases: /* @__PURE__ */ new Knob("locks.leasesMax", LEASES_MAX),
   confirmed: CONFIRMED_LIMIT,
   audit: /* @__PURE__ */ new Knob("locks.auditMax", AUDIT_ENTRIES_MAX),
   described: /* @__PURE__ */ new Knob("locks.describedMax", DESCRIBED_CLAIMS_MAX),

@@ -10,10 +10,11 @@ import type {
   Watcher,
 } from "@quorate/machine";
 
-import { type Claim, isHeld, type Want } from "./claim.ts";
+import { type Claim, isHeld, isLease, LEASE_CLAIM, type Want } from "./claim.ts";
 import { ClaimTable } from "./claim-table.ts";
 import {
   commandCodec,
+  DEADLINES_SINCE,
   lockCommandVersions,
   type ForcedClaim,
   type LockCommand,
@@ -22,6 +23,7 @@ import {
   resultCodec,
 } from "./command.ts";
 import { LockCounter, type LockCounts } from "./counts.ts";
+import { collect, extendLease, findByKey } from "./deadline.ts";
 import { asLost, asRevoked } from "./delay.ts";
 import { describeLock, listLocks } from "./describe.ts";
 import { findLeader } from "./election.ts";
@@ -60,8 +62,9 @@ export const LOCK_MACHINE = "lock";
  * - 1: The first version.
  * - 2: `CLAIMS_MAX` limits the claims of all sessions.
  * - 3: The command `dequeue`.
+ * - 4: Deadlines and leases.
  */
-const LOCK_VERSION = 3;
+const LOCK_VERSION = 4;
 /** The first version in which `CLAIMS_MAX` applies. */
 const LIMITS_CLAIMS_SINCE = 2;
 
@@ -120,11 +123,14 @@ function restoreMachine(context: MachineContext, version: number, counts?: LockC
   return lockRestore((state) => new LockMachine(context, state, counts));
 }
 
+type Acquire = Extract<LockCommand, { kind: "acquire" }>;
+
 class LockMachine implements StateMachine<LockShape>, LockKeeper {
   readonly #context: MachineContext;
   readonly #table: ClaimTable;
   readonly #audit: AuditEntry[];
   readonly #watches: Watches;
+  readonly #imageRevision: number | undefined;
 
   constructor(context: MachineContext, state: LockMachineState, counts?: LockCounts) {
     this.#context = context;
@@ -133,6 +139,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     for (const claim of state.claims) this.#table.add(claim);
     if (counts !== undefined) this.#table.counter = new LockCounter(counts);
     this.#audit = [...state.audit];
+    this.#imageRevision = state.revision;
   }
 
   /** Sessions outlive a full disk, so a refused release would leave its lock held. */
@@ -144,10 +151,20 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     switch (command.kind) {
       case "acquire":
         return this.#acquire(command, at);
+      case "collect": {
+        const claim = this.#table.find(at.session, command.claim);
+        return claim === null ? this.#claimResult(at.session, command.claim) : collect(this.#table, claim, at);
+      }
+      case "extend":
+        return extendLease(this.#table, command.lease, command.ttlMs, at);
+      case "release-lease": {
+        const claim = findByKey(this.#table, command.lease);
+        if (claim !== null) this.#releaseClaim(claim, at);
+        return { kind: "released", released: claim !== null };
+      }
       case "cancel": {
         const claim = this.#table.find(at.session, command.claim);
         if (claim === null) return { kind: "cancelled", was: "none" };
-        if (claim.state === "queued") this.#table.counter?.countWait(claim, "abandoned", at);
         this.#releaseClaim(claim, at);
         return { kind: "cancelled", was: claim.state === "queued" ? "queued" : "held" };
       }
@@ -179,6 +196,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     const changedLocks = (this.#context.locksFromMs || Infinity) <= at.logTimeMs ? [...this.#table.locks.keys()] : [];
     for (const sequence of this.#table.endTimes.findEnded(at.logTimeMs)) {
       const claim = this.#table.getClaim(sequence);
+      if (claim.state === "held") this.#table.counter?.countLoss(claim, "expired", at);
       if (claim.state === "lost") this.#removeClaim(claim, changedLocks);
       else this.#loseClaim(claim, at, changedLocks);
     }
@@ -197,6 +215,25 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       else this.#removeClaim(claim, changedLocks);
     }
     grantWaiting(this.#table, changedLocks, this.#context, at);
+  }
+
+  /** The lost entries may have ended any lease, and granted its lock to somebody else (lock rule 11). */
+  entriesLost(at: At): void {
+    const changedLocks: string[] = [];
+    for (const lease of this.#table.listLeases()) this.#loseClaim(lease, at, changedLocks);
+    grantWaiting(this.#table, changedLocks, this.#context, at);
+  }
+
+  findLongestLeaseMs(logTimeMs: number): number {
+    return this.#table
+      .listLeases()
+      .reduce((longest, { deadline, endsAtMs }) => Math.max(longest, deadline!.ttlMs, endsAtMs - logTimeMs), 0);
+  }
+
+  /** The old cluster may have ended any lease after the backup, so none can be extended (lock rule 11). */
+  noteRestored(revision: number): void {
+    if (this.#imageRevision === undefined || this.#imageRevision === revision) return;
+    for (const lease of this.#table.listLeases()) this.#table.replace({ ...lease, state: "revoked" });
   }
 
   query(query: LockQuery): LockAnswer {
@@ -222,7 +259,8 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   }
 
   image(): Image {
-    return lockImage({ claims: [...this.#table.claims.values()], audit: [...this.#audit] });
+    const revision = this.#table.countLeases() > 0 ? this.#context.position?.revision : undefined;
+    return lockImage({ claims: [...this.#table.claims.values()], audit: [...this.#audit], revision });
   }
 
   /**
@@ -233,12 +271,16 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     return this.#table.locks.get(lock)?.isHeldUnder(token) ?? false;
   }
 
-  #acquire(command: Extract<LockCommand, { kind: "acquire" }>, at: At): LockResult {
+  #acquire(command: Acquire, at: At): LockResult {
     const table = this.#table;
-    const { claim: id, wants, wait, delayMs, sessionTtlMs, value } = command;
+    const { claim: id, wants, wait, delayMs, sessionTtlMs, value, deadline } = command;
     const existing = table.find(at.session, id);
-    if (existing !== null && areSameWants(existing.wants, wants)) return this.#claimResult(at.session, id);
-    const reason = existing === null ? this.#findRefusal(wants, at) : "claim-in-use";
+    if (existing !== null && hasTermsOf(existing, command)) return collect(table, existing, at);
+    if (existing !== null || (id === LEASE_CLAIM && at.version >= DEADLINES_SINCE))
+      return { kind: "refused", reason: "claim-in-use" };
+    const first = deadline === undefined ? null : table.findBySecret(deadline.secret);
+    if (first !== null) return this.#repeat(first, command, at);
+    const reason = this.#findSessionRefusal(at) ?? this.#findRefusal(command, at);
     if (reason !== null) return { kind: "refused", reason };
 
     const mustWait = isPaused(this.#context, wants, at);
@@ -268,8 +310,22 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       queuedAtMs: at.logTimeMs,
       grantedAtMs: isGrantable ? at.logTimeMs : 0,
       endsAtMs: 0,
+      deadline,
     });
-    return this.#claimResult(at.session, id);
+    return collect(table, table.getClaim(at.revision), at);
+  }
+
+  /** The repeated request for a lease gets the claim of the first one, with its place in the queue (lock rule 10). */
+  #repeat(first: Claim, command: Acquire, at: At): LockResult {
+    const table = this.#table;
+    if (!hasTermsOf(first, command)) return { kind: "refused", reason: "secret-in-use" };
+    if (!isLease(first)) {
+      if (first.state === "queued" && !command.wait) return { kind: "busy", delayedUntilMs: 0 };
+      const reason = this.#findSessionRefusal(at);
+      if (reason !== null) return { kind: "refused", reason };
+      table.replace({ ...first, session: at.session, id: command.claim, sessionTtlMs: command.sessionTtlMs });
+    }
+    return collect(table, table.getClaim(first.sequence), at);
   }
 
   #confirm(ids: readonly number[], { session }: At): LockResult {
@@ -290,10 +346,14 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     grantWaiting(this.#table, changedLocks, this.#context, at);
   }
 
-  #findRefusal(wants: readonly Want[], at: At): LockRefusal | null {
-    const table = this.#table;
+  #findSessionRefusal(at: At): LockRefusal | null {
     if (at.session === 0 || !this.#context.sessionLives(at.session)) return "no-session";
-    if (table.countClaims(at.session) >= LOCK_LIMITS.claimsPerSession.value) return "claims-per-session-max";
+    return this.#table.countClaims(at.session) >= LOCK_LIMITS.claimsPerSession.value ? "claims-per-session-max" : null;
+  }
+
+  #findRefusal({ wants, deadline }: Acquire, at: At): LockRefusal | null {
+    const table = this.#table;
+    if (deadline?.secret && table.countLeases() >= LOCK_LIMITS.leases.value) return "leases-max";
     if (at.version >= LIMITS_CLAIMS_SINCE && table.claims.size >= LOCK_LIMITS.claims.value) return "locks-max";
     let lockCount = table.locks.size;
     for (const want of wants) {
@@ -359,6 +419,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   }
 
   #releaseClaim(claim: Claim, at: At): void {
+    if (claim.state === "queued") this.#table.counter?.countWait(claim, "abandoned", at);
     const changedLocks: string[] = [];
     this.#removeClaim(claim, changedLocks);
     grantWaiting(this.#table, changedLocks, this.#context, at);
@@ -379,6 +440,11 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     if (lostClaim === null) this.#removeClaim(claim, changedLocks);
     else this.#table.replace(lostClaim);
   }
+}
+
+function hasTermsOf(claim: Claim, { wants, deadline }: Acquire): boolean {
+  const hasSameDeadline = claim.deadline?.ttlMs === deadline?.ttlMs && claim.deadline?.secret === deadline?.secret;
+  return hasSameDeadline && areSameWants(claim.wants, wants);
 }
 
 function areSameWants(a: readonly Want[], b: readonly Want[]): boolean {

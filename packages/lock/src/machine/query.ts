@@ -13,7 +13,7 @@ import {
   tupleCodec,
 } from "@quorate/base";
 
-import type { ClaimState, LockMode } from "./claim.ts";
+import { type ClaimState, LEASE_CLAIM, type LockMode } from "./claim.ts";
 import { checkCount, checkId, checkLockName, checkLogTime } from "./command.ts";
 import type { Leader } from "./election.ts";
 import {
@@ -32,14 +32,18 @@ import { checkStatus, type ClaimStatus, decodeStatus, encodeStatus } from "./sta
  * the `logTimeMs` of the reply to get ages.
  */
 export interface DescribedClaim {
+  /** For a lease, a number that no session and no other lease has. */
   readonly session: number;
   readonly claim: number;
+  /** Present if the claim is a lease. While a request for a lease waits, it belongs to its session. */
+  readonly isLease?: true;
   readonly state: ClaimState;
   readonly mode: LockMode;
   readonly permits: number;
   readonly token: number;
   readonly queuedAtMs: number;
   readonly grantedAtMs: number;
+  /** When the present state ends: the deadline of a lease or of `holdMsMax`, or the end of a revocation or lock delay. Otherwise 0. */
   readonly endsAtMs: number;
   /**
    * Time to live of the owner's session, in milliseconds. After a forced release, a holder that
@@ -245,6 +249,7 @@ function decodeDescribedClaim(tuple: DescribedTuple): DescribedClaim {
   return {
     session,
     claim,
+    ...(claim === LEASE_CLAIM ? { isLease: true } : {}),
     state: STATES[state]!,
     mode: MODES[mode]!,
     permits,

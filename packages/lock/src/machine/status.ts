@@ -16,7 +16,7 @@ export interface ClaimStatus {
   readonly state: "none" | "queued" | "delayed" | "held" | "revoked";
   /** Fencing token; 0 while the claim is not held. */
   readonly token: number;
-  /** Log time at which the state `delayed` or `revoked` ends; 0 in the other states. */
+  /** Log time at which the state `delayed` or `revoked` ends, or the deadline of a held claim; otherwise 0. */
   readonly untilMs: number;
 }
 

@@ -14,7 +14,7 @@ export interface TimelineStart {
   readonly revision: number;
   /** Whether acknowledged entries may be missing. */
   readonly isLossy: boolean;
-  /** For how long no lock is granted after a loss; null for the longest lifetime of a session in the log. */
+  /** For how long no lock is granted after a loss; null for the longest lifetime of a session or lease in the log. */
   readonly lockPauseMs: number | null;
   /** Whether the group may even lack entries that its leader has seen on the standby. By default, it does not. */
   readonly lacksStandby?: boolean;

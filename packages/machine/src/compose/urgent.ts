@@ -12,6 +12,10 @@ const LOCK_RELEASE = 3;
 const LOCK_CONFIRM = 4;
 const LOCK_FORCE = 5;
 const LOCK_DEQUEUE = 7;
+const LOCK_ACQUIRE_WITH_DEADLINE = 8;
+const LOCK_COLLECT = 9;
+const LOCK_EXTEND = 10;
+const LOCK_RELEASE_LEASE = 11;
 const KV_ETCD = 23;
 const ETCD_RENEW = 3;
 
@@ -27,15 +31,16 @@ export function isUrgent(address: string, command: Uint8Array): boolean {
   const kind = command[1];
   if (address === SESSION_MACHINE) return kind !== SESSION_CLOSE;
   if (address === "lock") return kind === LOCK_CONFIRM || kind === LOCK_FORCE;
-  if (kind === LOCK_DEQUEUE && machineNameOf(address) === "lock") return true;
+  if ((kind === LOCK_DEQUEUE || kind === LOCK_COLLECT || kind === LOCK_EXTEND) && machineNameOf(address) === "lock")
+    return true;
   if (kind === KV_ETCD && command[3] === ETCD_RENEW) return machineNameOf(address) === "kv";
   return address.startsWith("quorate.catalog") && machineNameOf(address) === "quorate.catalog";
 }
 
 /** Whether a command begins work under a lock, or ends it. Under overload, a client sheds the former first, and the latter never. */
 export function findWorkPhase(address: string, command: Uint8Array): "begins" | "ends" | undefined {
-  if (address !== "lock") return undefined;
+  if (address !== "lock" && !address.startsWith("lock@")) return undefined;
   const kind = command[1];
-  if (kind === LOCK_ACQUIRE) return "begins";
-  return kind === LOCK_RELEASE || kind === LOCK_CANCEL ? "ends" : undefined;
+  if (kind === LOCK_ACQUIRE || kind === LOCK_ACQUIRE_WITH_DEADLINE) return "begins";
+  return kind === LOCK_RELEASE || kind === LOCK_CANCEL || kind === LOCK_RELEASE_LEASE ? "ends" : undefined;
 }

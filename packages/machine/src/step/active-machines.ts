@@ -120,7 +120,7 @@ export class ActiveMachines implements MachineContext, LogServices {
   readonly #definitions: ReadonlyMap<string, MachineDefinition<Shape>>;
   readonly #versions = new Map<string, number>();
   readonly #byName = new Map<string, ActiveMachine>();
-  #lockKeeper: LockKeeper | null = null;
+  lockKeeper: LockKeeper | null = null;
   #positionOwner: PositionOwner | null = null;
 
   constructor(definitions: readonly MachineDefinition<Shape>[], table: SessionTable, group: number = 1) {
@@ -230,7 +230,7 @@ export class ActiveMachines implements MachineContext, LogServices {
   }
 
   holdsLock(lock: string, token: number): boolean {
-    return this.#lockKeeper !== null && this.#lockKeeper.holdsLock(lock, token);
+    return this.lockKeeper !== null && this.lockKeeper.holdsLock(lock, token);
   }
 
   sessionLives(session: number): boolean {
@@ -256,7 +256,7 @@ export class ActiveMachines implements MachineContext, LogServices {
     this.all.push(active);
     this.#byName.set(definition.name, active);
     this.#setVersion(definition.name, version);
-    if (definition.lockKeeper !== undefined) this.#lockKeeper = definition.lockKeeper(machine);
+    if (definition.lockKeeper !== undefined) this.lockKeeper = definition.lockKeeper(machine);
     if (definition.positionOwner !== undefined) this.#positionOwner = definition.positionOwner(machine);
     if (isSystem) machine.joinLog?.(this);
     this.#setRowsApart();

@@ -131,6 +131,10 @@ function describeLock(command: LockCommand): string {
   switch (command.kind) {
     case "acquire":
       return `acquire ${shorten(command.wants.map(({ lock }) => lock).join(", "))} for ${show(command.value)}`;
+    case "extend":
+      return `extend the lease of ${shorten(command.lease.locks.join(", "))}`;
+    case "release-lease":
+      return `release the lease of ${shorten(command.lease.locks.join(", "))}`;
     case "force":
       return `force the release of ${shorten(command.lock)}`;
     case "confirm":

@@ -6,9 +6,13 @@ export function lockCommandPermissions(command: LockCommand): readonly Permissio
   switch (command.kind) {
     case "acquire":
       return command.wants.map(({ lock }) => lockPermission(lock));
+    case "extend":
+    case "release-lease":
+      return command.lease.locks.map(lockPermission);
     // These commands concern the client's own claims, that is, its requests for locks. The client
     // needed the permission for the lock when it made the claim.
     case "cancel":
+    case "collect":
     case "dequeue":
     case "release":
     case "confirm":
