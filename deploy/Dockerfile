@@ -1,5 +1,5 @@
 # Build it where quorate-<version>.tgz is: docker build --tag quorate --file deploy/Dockerfile .
-FROM node:24-slim
+FROM node:26-slim
 COPY quorate-*.tgz /tmp/
 RUN npm install --global --no-audit --no-fund /tmp/quorate-*.tgz \
   && rm /tmp/quorate-*.tgz \

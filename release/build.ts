@@ -101,7 +101,7 @@ async function buildForNode(): Promise<void> {
     splitting: true,
     chunkNames: "chunks/[name]-[hash]",
     platform: "node",
-    target: "node20",
+    target: "node26",
     external: Object.keys({ ...product.dependencies, ...product.peerDependencies }),
     inject: [join(root, "release/real-timers.ts")],
   });
@@ -113,7 +113,7 @@ async function buildForNode(): Promise<void> {
     const { code } = await transform(linkChunks(path, text.replace('"unbundled-source"', `"${codeDigest}"`)), {
       format: "cjs",
       platform: "node",
-      target: "node20",
+      target: "node26",
       // For a file that ends with `.mjs`, esbuild treats default imports of libraries as Node does.
       sourcefile: path.replace(/\.js$/u, ".mjs"),
       // Imports of other chunks become require(), which every test runner supports. The import of a

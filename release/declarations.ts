@@ -13,7 +13,7 @@ export async function bundleDeclarations(entries: ReadonlyMap<string, string>): 
   const { output } = await build({
     input: Object.fromEntries([...entries].map(([name, source]) => [`${name}.d`, declarationsOf(source)])),
     external: (specifier, _from, isResolved) => !isResolved && !/^(?:\.|@quorate\/)/u.test(specifier),
-    plugins: [dts({ dtsInput: true, tsconfig: false })],
+    plugins: [dts({ dtsOnly: true, generator: "oxc", tsconfig: false })],
     experimental: { attachDebugInfo: "none" },
     checks: { pluginTimings: false },
     onLog(_level, { message }) {

@@ -1,7 +1,7 @@
-import nativePath, { type PlatformPath } from "node:path";
+import nativePath from "node:path";
 
 /** Returns the path of the declarations that `tsc -b` made for a source file. */
-export function declarationsOf(source: string, { sep }: PlatformPath = nativePath): string {
+export function declarationsOf(source: string, { sep }: { readonly sep: string } = nativePath): string {
   const parts = source.split(sep);
   // The last `src`, because the repository itself may be in a folder of that name.
   parts[parts.lastIndexOf("src")] = "dist";

@@ -17,7 +17,7 @@ async function bundle(name: "main" | "watchdog", define: Record<string, string>)
     bundle: true,
     format: "cjs",
     platform: "node",
-    target: "node20",
+    target: "node26",
     conditions: ["quorate-source"],
     tsconfig: fileURLToPath(new URL("../tsconfig.base.json", import.meta.url)),
     supported: { "dynamic-import": false },

@@ -1,6 +1,6 @@
 /** Writes the reference of the API as Markdown: one page for each of `TOPICS`, and an index. */
 import { format } from "prettier";
-import type { Symbol } from "typescript/unstable/sync";
+import type { Symbol } from "typescript/sync";
 import { ApiReader, type Declaration, isFunctionWithExample, type Item, type Member } from "./api-reader.ts";
 import { LEFT_OUT, RECEIVERS, type Topic, TOPICS } from "./api-topics.ts";
 

@@ -1,9 +1,9 @@
 /** Reads the declarations that `tsc -b` has made, in which types and signatures keep the form in which they were written. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Node, SyntaxKind } from "typescript/unstable/ast";
-import * as is from "typescript/unstable/ast/is";
-import { API, type Checker, SignatureKind, type Symbol, SymbolFlags } from "typescript/unstable/sync";
+import { type Node, SyntaxKind } from "typescript/ast";
+import * as is from "typescript/ast/is";
+import { API, type Checker, SignatureKind, type Symbol, SymbolFlags } from "typescript/sync";
 import { declarationsOf } from "../release/paths.ts";
 
 /** One declaration, or one overload. */
@@ -48,7 +48,7 @@ export class ApiReader {
     const config = join(root, "site/tsconfig.api.json");
     this.#root = root;
     this.#api = new API({ cwd: root });
-    const { checker, program } = this.#api.updateSnapshot({ openProjects: [config] }).getProject(config)!;
+    const { checker, program } = this.#api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config)!;
     this.#checker = checker;
     this.#sourceOf = (file) => program.getSourceFile(file)!;
   }

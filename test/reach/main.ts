@@ -43,7 +43,7 @@ await build({
   bundle: true,
   format: "esm",
   platform: "node",
-  target: "node20",
+  target: "node26",
   conditions: ["quorate-source"],
   tsconfig: join(ROOT, "tsconfig.base.json"),
   external: ["fast-check"],

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Patch } from "@quorate/sim/mutants";
-import { API } from "typescript/unstable/sync";
+import { API } from "typescript/sync";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** A configuration for the sources of all packages. It exists only in memory. */

@@ -98,7 +98,7 @@ export async function bundle(processes: readonly (readonly string[])[], options:
     ignoreAnnotations: true,
     format: "esm",
     platform: "node",
-    target: "node20",
+    target: "node26",
     conditions: ["quorate-source"],
     tsconfig: join(ROOT, "tsconfig.base.json"),
     sourcemap: options.hasSourceMap,

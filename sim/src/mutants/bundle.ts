@@ -25,7 +25,7 @@ export async function bundle(folder: string, file: string, options: BundleOption
     bundle: true,
     platform: "node",
     format: "esm",
-    target: "node20",
+    target: "node26",
     conditions: ["quorate-source"],
     external: ["esbuild", "fast-check"],
     logLevel: "silent",

@@ -83,6 +83,6 @@ export function identify({ source, modules, args = [] }: Program): string {
 }
 
 export function toJavaScript(source: string): string {
-  const { code } = transformSync(source, { loader: "ts", target: "node20", minifyWhitespace: true });
+  const { code } = transformSync(source, { loader: "ts", target: "node26", minifyWhitespace: true });
   return code.replaceAll(/(?<=from"\.\/\w+)\.ts"/gu, '.mjs"');
 }

@@ -77,7 +77,7 @@ for (const bug of sampleRows(BUGS, 5))
       bundle: true,
       format: "esm",
       platform: "node",
-      target: "node20",
+      target: "node26",
       conditions: ["quorate-source"],
       plugins: [{ name: "plant", setup: (bundler) => bundler.onLoad({ filter }, load) }],
     });

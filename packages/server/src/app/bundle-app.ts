@@ -97,6 +97,7 @@ async function build(folder: string, name: string, minifyIdentifiers: boolean): 
       footer: { js: "return bundle.default;" },
       platform: "neutral",
       mainFields: ["module", "main"],
+      // During a rolling upgrade, nodes of 0.8.0 run the bundle too.
       target: "node20.19",
       define: { "process.env.NODE_ENV": '"production"' },
       logOverride: {

@@ -4,7 +4,7 @@
  * A date function gets the date of the command in place of "now", and UTC in place of the local time zone. SQLite's own
  * function then computes the result, on a second connection.
  */
-import { type Cipher, createCipheriv } from "node:crypto";
+import { type Cipheriv, createCipheriv } from "node:crypto";
 import { type Connection, exact, Refusal, RESULT, type Statement } from "../driver.ts";
 import type { SqlCommand, SqlValue } from "../types.ts";
 
@@ -33,7 +33,7 @@ export class CallFunctions {
   readonly #nativeStatements = new Map<string, Statement>();
   readonly #impure = new Set<DateFunction>();
   #command: SqlCommand | null = null;
-  #random: Cipher | null = null;
+  #random: Cipheriv | null = null;
 
   /** @param native - a connection that has SQLite's own functions. */
   constructor(db: Connection, native: Connection) {

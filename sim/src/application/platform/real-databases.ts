@@ -40,7 +40,7 @@ export function trackStatements(): void {
   // Node would warn of an experimental module that the user may never import.
   realProcess.emitWarning = () => undefined;
   try {
-    driver = realProcess.getBuiltinModule?.("node:sqlite") as Driver | undefined;
+    driver = realProcess.getBuiltinModule("node:sqlite") as unknown as Driver;
   } finally {
     realProcess.emitWarning = emitWarning;
   }

@@ -146,7 +146,7 @@ function awaitVitest({ context, self, proceed }: PatchedCall): unknown {
  * are loaded by then. Node 20 does not report imports. There, {@link awaitLoader} follows the reads of the loader.
  */
 export function holdDuringImports(): () => void {
-  const { start, asyncEnd } = tracingChannel<Context | undefined, object>("module.import");
+  const { start, asyncEnd } = tracingChannel<object, Context | undefined>("module.import");
   const releases = new WeakMap<object, () => void>();
   const end = (message: unknown): void => releases.get(message as object)?.();
   start.bindStore(contexts, (message) => {
