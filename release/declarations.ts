@@ -1,5 +1,6 @@
 /** Bundles the declarations that `tsc -b` made: one file for each entry point, and shared chunks in `types/`. */
 import { readFileSync } from "node:fs";
+import { isAbsolute } from "node:path";
 import { build } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import { declarationsOf } from "./paths.ts";
@@ -12,7 +13,7 @@ import { declarationsOf } from "./paths.ts";
 export async function bundleDeclarations(entries: ReadonlyMap<string, string>): Promise<ReadonlyMap<string, string>> {
   const { output } = await build({
     input: Object.fromEntries([...entries].map(([name, source]) => [`${name}.d`, declarationsOf(source)])),
-    external: (specifier, _from, isResolved) => !isResolved && !/^(?:\.|@quorate\/)/u.test(specifier),
+    external: (specifier) => !isAbsolute(specifier) && !/^(?:\.|@quorate\/)/u.test(specifier),
     plugins: [dts({ dtsOnly: true, generator: "oxc", tsconfig: false })],
     experimental: { attachDebugInfo: "none" },
     checks: { pluginTimings: false },
