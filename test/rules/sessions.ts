@@ -248,8 +248,8 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/lock/src/client/acquire.ts",
-        anchor: "return createGrant(confirmer.lease, token, sentAt);",
-        replacement: "return { token, sentAt: confirmer.lease.clock.read() };",
+        anchor: ": createGrant(lease, token, created.sentAt),",
+        replacement: ": { token, sentAt: lease.clock.read() },",
       },
     ],
     test: HAND_OVER,
@@ -271,7 +271,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "an event of another cluster grants a lock",
     patches: [
       {
-        file: "packages/lock/src/client/acquire.ts",
+        file: "packages/lock/src/client/claim-request.ts",
         anchor: "startCount === 1 &&",
         replacement: "startCount >= 1 &&",
       },

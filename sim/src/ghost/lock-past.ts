@@ -121,7 +121,8 @@ export class LockHistory {
     }
     const proclaimed = first === null ? undefined : this.#proclaimed.get(claimKeyOf(first.session, first.claim));
     if (first === null || proclaimed === undefined) return null;
-    const { session, token, endsAtMs } = first;
+    const { session, token, state } = first;
+    const endsAtMs = state === "revoked" ? first.endsAtMs : 0;
     return { session, token, value: proclaimed.value, valueRevision: proclaimed.revision, endsAtMs };
   }
 }

@@ -12,9 +12,8 @@ export const grantToTheDead: readonly Mutant[] = [
       },
       {
         file: "packages/lock/src/machine/machine.ts",
-        anchor:
-          "      else this.#removeClaim(claim, changedLocks);\n    }\n    grantWaiting(this.#table, changedLocks, this.#context, at);\n  }\n\n  query(",
-        replacement: "    }\n    grantWaiting(this.#table, changedLocks, this.#context, at);\n  }\n\n  query(",
+        anchor: "      else this.#removeClaim(claim, changedLocks);\n    }\n",
+        replacement: "    }\n",
       },
     ],
     expects: ["I7", "I3", "I5"],
