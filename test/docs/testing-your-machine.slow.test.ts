@@ -2,8 +2,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fromReducer, type MachineDefinition, type ReducerShape } from "@quorate/machine";
+import { guardSources } from "@quorate/server/guard-sources";
 import { machineSuite } from "../../packages/quorate/src/machine-suite/index.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
+
+// As an import of `quorate` does.
+guardSources();
 
 const page = readFileSync(new URL("../../docs/guide/testing-your-machine.md", import.meta.url), "utf8");
 
@@ -30,6 +34,7 @@ test("each mistake on that page fails the check that it names", () => {
   let served = 0;
   const mistakes: readonly Names[] = [
     queue((names, name) => [names, names.push(name)]),
+    queue((names, name) => [[...names, name], Math.random()]),
     queue((names, name) => [[...names, name], ++served]),
     queue((names, name) => [[...names, name], names.length], 2),
   ];
@@ -38,9 +43,10 @@ test("each mistake on that page fails the check that it names", () => {
   assert.equal(named.length, mistakes.length);
   mistakes.forEach((machine, index) => {
     const checks = machineSuite(machine, { command: (random) => `${Math.floor(random() * 3)}`, previous: right });
-    const check = checks.find(({ name }) => name.startsWith(`queue: ${named[index]}`));
+    const failsAll = named[index]!.startsWith("each check that calls it");
+    const check = checks.find(({ name }) => name.startsWith(`queue: ${failsAll ? "the same steps" : named[index]}`));
     assert.ok(check !== undefined, named[index]);
-    assert.throws(check.run, /this does not hold/);
+    assert.throws(check.run, failsAll ? /"apply" used Math\.random\(\)/ : /this does not hold/);
   });
 });
 

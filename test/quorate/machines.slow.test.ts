@@ -54,7 +54,10 @@ test("a careless CommonJS machine gets errors that say why, and its node keeps r
   const client = quorate.machine(
     fromReducer<null, string, number>({ name: "careless", version: 1, initial: null, apply: () => [null, 0] }),
   );
-  await assert.rejects(client.call("change"), { code: "MACHINE_FAULT", message: /changed state in place/ });
+  await assert.rejects(client.call("change"), {
+    code: "MACHINE_FAULT",
+    message: /changed the property "count" of its state in place/,
+  });
   await assert.rejects(client.call("refuse"), { code: "MACHINE_FAULT", message: /: sold out\.$/ });
   assert.deepEqual([await client.call("notify"), await client.call("count")], [0, 0]);
 });
