@@ -239,7 +239,7 @@ test("a status with another token, or without a grant, ends the lock at once alt
   ]) {
     const { caller, held } = await hold();
     held.handleStatus({ claim: held.claim, state, token: held.token + laterBy, untilMs: 0 }, caller.lease.clock.read());
-    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST", message: /not held any more/ });
+    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST", reason: "lock-revoked" });
   }
 });
 

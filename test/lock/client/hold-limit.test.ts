@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { type AcquireOptions, election, type HeldLock, lock } from "@quorate/lock";
 import { TestClock } from "../../test-clock.ts";
-import { LogOfOne, TestCaller } from "../log-of-one.ts";
+import { LogOfOne, settled, TestCaller } from "../log-of-one.ts";
 
 /** No lease ends during these tests. */
 const TTL_MS = 60_000;
@@ -57,7 +58,53 @@ test("neither the wait for the lock nor a step of the wall clock counts towards 
   await first.release();
   const held = await waiting;
   clock.wallAheadMs += 2 * LIMITS.holdMsMax;
-  assert.equal(held.remainingMs(), LIMITS.holdMsMax);
+  // The step could have been a pause of this virtual machine, in which the log has ended the claim.
+  assert.throws(() => held.assertHeld(), { reason: "lock-not-confirmed" });
+  await settled();
+  assert.deepEqual([held.state, held.remainingMs()], ["held", LIMITS.holdMsMax]);
+});
+
+for (const hasWaited of [false, true])
+  test(`the log ends the lock of a blocked holder that ${hasWaited ? "has" : "has not"} waited, after it has stopped relying on it`, async () => {
+    const { log, clock, locks, rival } = createScene();
+    const first = hasWaited ? await rival.acquire("a") : null;
+    const acquiring = locks.acquire("a", LIMITS);
+    await settled();
+    await first?.release();
+    const held = await acquiring;
+    const deadlineMs = log.machine.dueMs();
+    assert.ok(deadlineMs > LIMITS.holdMsMax && deadlineMs < LIMITS.holdMsMax + 1_000, `${deadlineMs}`);
+    clock.wallAheadMs += deadlineMs / 1.02;
+    log.advanceTo(deadlineMs);
+    assert.equal(await rival.tryAcquire("a"), null);
+    log.advanceTo(deadlineMs + LIMITS.delayMs);
+    assert.notEqual(await rival.tryAcquire("a"), null);
+    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" });
+    await settled();
+    assert.throws(() => held.assertHeld(), TOO_LONG);
+  });
+
+test("a holder whose grant arrives late still gets the whole of holdMsMax", async () => {
+  const { clock, caller, locks } = createScene();
+  caller.heldBack.add("acquire");
+  const acquiring = locks.acquire("a", LIMITS);
+  await clock.pass(2_000);
+  caller.letGo();
+  assert.equal((await acquiring).remainingMs(), LIMITS.holdMsMax);
+  assert.deepEqual(caller.commands.slice(0, 2), ["acquire", "collect"]);
+});
+
+test("until the nodes know deadlines, the holder's own timer enforces holdMsMax", async () => {
+  const { log, clock, caller, locks } = createScene();
+  const call = caller.call.bind(caller);
+  caller.call = (address, ...rest) =>
+    address === "lock@4"
+      ? Promise.reject(new QuorateError("NOT_ACTIVE", "not-applied", "old"))
+      : call(address, ...rest);
+  const held = await locks.acquire("a", LIMITS);
+  assert.equal(log.machine.dueMs(), Infinity);
+  await clock.pass(LIMITS.holdMsMax + 1);
+  assert.throws(() => held.assertHeld(), TOO_LONG);
 });
 
 test("withLock drops the result of work that has exceeded holdMsMax", async () => {

@@ -64,6 +64,9 @@ export async function acquireClaim(requested: Acquisition): Promise<HeldLock | n
       return holdClaim(acquisition, confirmer, grant);
     return await waitUntilHeld(acquisition, created, grant, cancellation);
   } catch (error) {
+    // Even if the log has applied the command, its claim has ended with the session.
+    if (error instanceof QuorateError && error.code === "SESSION_ENDED" && error.outcome === "unknown")
+      throw sessionEndedError(joinNames(acquisition), error);
     throw await cancellation.errorToThrow(error, diagnosis);
   } finally {
     diagnosis.end();
