@@ -39,7 +39,9 @@ test("the sources compile without each rule and with each planted bug, so that n
     ...REMOVALS.map(({ without, patches }, index) => [`removal ${index}, ${without}`, patches] as const),
     ...MUTANTS.map(({ id, patches }) => [`planted bug ${id}`, patches] as const),
   ]);
-  assert.deepEqual(typeErrorsOf(sets), []);
+  // The control comes first, so its error must also stay out of the later sets.
+  const control = { file: "packages/base/src/on-abort.ts", anchor: "listenTo(signal);", replacement: "gone(signal);" };
+  assert.deepEqual(typeErrorsOf(new Map([["control", [control]], ...sets])), ["control: Cannot find name 'gone'."]);
 });
 
 test("every rule has a removal, and every removal a test that is there", () => {

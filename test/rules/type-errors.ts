@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Patch } from "@quorate/sim/mutants";
+import { createFileSystemLayer } from "typescript/fs";
 import { API } from "typescript/sync";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -30,15 +31,14 @@ const CONFIG = {
  * are applied in memory, one set at a time.
  */
 export function typeErrorsOf(sets: ReadonlyMap<string, readonly Patch[]>): string[] {
-  const texts = new Map([[CONFIG_FILE, JSON.stringify(CONFIG)]]);
-  const api = new API({
-    cwd: ROOT,
-    fs: { readFile: (file) => texts.get(file), fileExists: (file) => texts.has(file) || undefined },
-  });
+  const api = new API({ cwd: ROOT });
   try {
-    api.updateSnapshot({ openProjects: [CONFIG_FILE] });
+    const original = api.createSnapshot({
+      openProjects: [CONFIG_FILE],
+      fileSystem: createFileSystemLayer([[CONFIG_FILE, JSON.stringify(CONFIG)]]),
+    });
     return [...sets].flatMap(([name, patches]) => {
-      const files = [...new Set(patches.map(({ file }) => join(ROOT, file)))];
+      const texts = new Map<string, string>();
       for (const { file, anchor, replacement } of patches) {
         const path = join(ROOT, file);
         texts.set(
@@ -46,14 +46,11 @@ export function typeErrorsOf(sets: ReadonlyMap<string, readonly Patch[]>): strin
           (texts.get(path) ?? readFileSync(path, "utf8")).replace(anchor, () => replacement),
         );
       }
-      const { program } = api.updateSnapshot({ fileChanges: { changed: files } }).getProject(CONFIG_FILE)!;
-      const errors = files.flatMap((file) => [
-        ...program.getSyntacticDiagnostics(file),
-        ...program.getSemanticDiagnostics(file),
-      ]);
-      for (const file of files) texts.delete(file);
-      api.updateSnapshot({ fileChanges: { changed: files } });
-      return errors.map(({ text }) => `${name}: ${text}`);
+      using patched = original.update({ fileSystem: createFileSystemLayer([...texts]), ensurePrograms: true });
+      const { program } = patched.getConfiguredProject(CONFIG_FILE)!;
+      return [...texts.keys()]
+        .flatMap((file) => [...program.getSyntacticDiagnostics(file), ...program.getSemanticDiagnostics(file)])
+        .map(({ text }) => `${name}: ${text}`);
     });
   } finally {
     api.close();
