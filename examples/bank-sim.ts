@@ -3,7 +3,7 @@
 //
 // In a clone of this repository: npm ci && npm run dist && npx tsx examples/bank-sim.ts
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fromReducer, type Quorate, QuorateError } from "quorate";
 import { type ClientTools, simulate } from "quorate/sim";
 

@@ -38,6 +38,7 @@ export {
   type SimulationOptions,
 } from "./application/options.ts";
 export type { ClientTools, ScriptedFaults } from "./clients/client-tools.ts";
+export type { Arbitrary, Generated } from "./world/generate-value.ts";
 export { type Database, type DatabaseOptions, startPostgres, startRedis } from "./application/databases/start.ts";
 
 // Saved runs, and the types of their fields.

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { AppCode } from "@quorate/app";
 import { hasChunks, isObject, lowerKnobs } from "@quorate/base";
 import { Chunked, expand } from "@quorate/machine";
@@ -60,7 +60,7 @@ function compareWithPlain(first: unknown, drawn, chunkEntries: number): number {
   return count;
 }
 
-test("random methods work on chunked containers as on plain ones, with chunks of any size", () => {
+test("random methods work on chunked containers as on plain ones, with chunks of any size", async () => {
   let count = 0;
   const limits = fc.tuple(fc.constantFrom(1, 2, 2, 3, 4, 4, 8, 32), fc.constantFrom(0, 0, 0, 8 << 10));
   const property = fc.property(limits, shapes, calls, ([chunkEntries, eagerBytes], shape, drawn) => {
@@ -71,7 +71,7 @@ test("random methods work on chunked containers as on plain ones, with chunks of
       restore();
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 35 });
+  await fc.assert(property, { seed: 1, numRuns: 35 });
   assertCoverage(count > 25, `only ${count} calls have met chunks`);
 });
 

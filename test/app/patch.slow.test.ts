@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeCbor } from "@quorate/base";
 import { encodeSealed, expand, SEALED_STATES } from "@quorate/machine";
 import { applyChange, describeChange, encodeFiring } from "../../packages/app/src/outcomes/outcome.ts";
@@ -55,7 +55,7 @@ function edited(value, { path: [place, ...path], ...rest }) {
   return KINDS[kind](entries.with(at, [entries[at][0], edited(entries[at][1], { path, ...rest })]));
 }
 
-test("a change turns the old room into one that encodes like the new room", () => {
+test("a change turns the old room into one that encodes like the new room", async () => {
   let patches = 0;
   const rounds = fc.array(fc.array(edit, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 3 });
   const property = fc.property(large, rounds, (state, all) => {
@@ -70,7 +70,7 @@ test("a change turns the old room into one that encodes like the new room", () =
       if (change[0].length > 0) patches++;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
   assertCoverage(patches > 300, `only ${patches} changes were patches`);
 });
 

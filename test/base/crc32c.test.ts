@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 test("the checksums are those of RFC 3720, appendix B.4", () => {
   const ascending = Uint8Array.from({ length: 32 }, (_, index) => index);
@@ -13,7 +13,7 @@ test("the checksums are those of RFC 3720, appendix B.4", () => {
   assert.equal(crc32c(new Uint8Array(0)), 0);
 });
 
-test("several bytes a turn give what one bit a turn gives, at any length and place", () => {
+test("several bytes a turn give what one bit a turn gives, at any length and place", async () => {
   const bitByBit = (bytes: Uint8Array): number => {
     let crc = 0xffffffff;
     for (const byte of bytes) {
@@ -22,7 +22,7 @@ test("several bytes a turn give what one bit a turn gives, at any length and pla
     }
     return ~crc >>> 0;
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 70 }), fc.nat(70), fc.nat(70), (bytes, a, b) => {
       const from = Math.min(a, b, bytes.length);
       const end = Math.min(Math.max(a, b), bytes.length);
@@ -35,8 +35,8 @@ test("several bytes a turn give what one bit a turn gives, at any length and pla
     assert.equal(crc32c(long, crc32c(long, 0, 0, 5), 5, end), bitByBit(long.subarray(0, end)));
 });
 
-test("the checksum of two parts is that of the whole", () => {
-  fc.assert(
+test("the checksum of two parts is that of the whole", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), fc.uint8Array(), (a, b) => {
       assert.equal(crc32c(b, crc32c(a)), crc32c(Buffer.concat([a, b])));
     }),

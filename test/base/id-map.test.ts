@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IdMap } from "../../packages/base/src/id-map.ts";
 
 /** Few different ids, so that many are set again. Some differ only in bits that the hash ignores. */
@@ -17,8 +17,8 @@ const changes = fc.array(
   { maxLength: 300, size: "max" },
 );
 
-test("after any changes, the map has the entries of a Map, in ascending order", () => {
-  fc.assert(
+test("after any changes, the map has the entries of a Map, in ascending order", async () => {
+  await fc.assert(
     fc.property(changes, (list) => {
       const expected = new Map<number, number>();
       const map = new IdMap<number>();

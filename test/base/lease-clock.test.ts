@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Clock, CLOCK_LAG_MS_MAX, LeaseClock, type LeaseTime } from "@quorate/base";
 import { CLOCK_PAUSE_MS_MAX } from "@quorate/paxos";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /**
  * A machine in real time. Its clocks run at `rate`, and its program can be interrupted between any
@@ -111,8 +111,8 @@ function replay(
   }
 }
 
-test("lease time is never behind real time, whatever sleeps, pauses, clock steps and interrupts come in whatever order", () => {
-  fc.assert(
+test("lease time is never behind real time, whatever sleeps, pauses, clock steps and interrupts come in whatever order", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof(awake, step, interrupt, away), { maxLength: 25 }),
       fc.double({ min: 1 - DRIFT, max: 1 + DRIFT, noNaN: true }),
@@ -126,8 +126,8 @@ test("lease time is never behind real time, whatever sleeps, pauses, clock steps
   );
 });
 
-test("time is never taken for passed for certain that did not pass, whatever the wall clock shows", () => {
-  fc.assert(
+test("time is never taken for passed for certain that did not pass, whatever the wall clock shows", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(awake, step, interrupt, away), { maxLength: 25 }), (events) =>
       replay(events, 1, (earlier, later, _realMsMin, realMsMax) => {
         assert.ok(later.elapsedMsMin - earlier.elapsedMsMin <= realMsMax + 10 + 1e-3);
@@ -137,9 +137,9 @@ test("time is never taken for passed for certain that did not pass, whatever the
   );
 });
 
-test("slow readings and a wall clock that is set back never make lease time run ahead", () => {
+test("slow readings and a wall clock that is set back never make lease time run ahead", async () => {
   const back = step.map(({ kind, ms }) => ({ kind, ms: -Math.abs(ms) }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(awake, back, interrupt), { maxLength: 25 }), (events) =>
       replay(events, 1, (earlier, later, _realMsMin, realMsMax) => {
         assert.ok(later.elapsedMsMax - earlier.elapsedMsMax <= realMsMax + 11 + 1e-3);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PrefixIndex } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const text = fc.string({ unit: fc.constantFrom("a", "b"), maxLength: 3 });
 
-test("it finds exactly the items whose prefix begins a key", () => {
-  fc.assert(
+test("it finds exactly the items whose prefix begins a key", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(text, fc.boolean())), text, (entries, key) => {
       const index = new PrefixIndex();
       for (const [item, [prefix]] of entries.entries()) index.add(prefix, item);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TextCache } from "../../packages/base/src/text-cache.ts";
 
 const encoder = new TextEncoder();
 
-test("texts and bytes are what the platform's coders make of them, whatever came before, remembered or not", () => {
-  fc.assert(
+test("texts and bytes are what the platform's coders make of them, whatever came before, remembered or not", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.string({ maxLength: 6, unit: "binary" }), { maxLength: 12 }),
       fc.nat(3),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkInt, checkTuple, decodeTuple, encodeTuple, SizeExceeded, tupleCodec } from "@quorate/base";
 import { Decoder, Encoder } from "cbor-x";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const text = fc.string({ unit: "grapheme", maxLength: 100 });
 const { value: anyValue } = fc.letrec<{ value: unknown }>((tie) => ({
@@ -23,8 +23,8 @@ function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("hex");
 }
 
-test("every value comes back as it was, −0 and NaN included", () => {
-  fc.assert(
+test("every value comes back as it was, −0 and NaN included", async () => {
+  await fc.assert(
     fc.property(anyValue, (value) => {
       assert.deepEqual(decodeTuple(encodeTuple(value)), value);
     }),
@@ -75,10 +75,10 @@ test("the examples of RFC 8949, appendix A, that are spoken here", () => {
   }
 });
 
-test("another implementation reads what is written here, and its plain values are read here", () => {
+test("another implementation reads what is written here, and its plain values are read here", async () => {
   const theirs = new Encoder({ useRecords: false, mapsAsObjects: true, tagUint8Array: false });
   const reader = new Decoder({ useRecords: false, mapsAsObjects: true, int64AsNumber: true } as object);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof(fc.integer(), fc.maxSafeInteger(), fc.boolean(), fc.constant(null), text, fc.array(fc.nat()))),
       (value) => {
@@ -87,7 +87,7 @@ test("another implementation reads what is written here, and its plain values ar
     ),
     { seed: 2 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.nat(), fc.boolean(), text, fc.array(fc.nat()))), (value) => {
       assert.deepEqual(decodeTuple(theirs.encode(value)), value);
     }),
@@ -95,8 +95,8 @@ test("another implementation reads what is written here, and its plain values ar
   );
 });
 
-test("what decodes encodes to the same bytes: there is one encoding per value", () => {
-  fc.assert(
+test("what decodes encodes to the same bytes: there is one encoding per value", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 12 }), (bytes) => {
       let value: unknown;
       try {

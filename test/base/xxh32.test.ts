@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { xxh32 } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -11,8 +11,8 @@ test("the hashes are those of other implementations", () => {
   assert.equal(xxh32(utf8("Nobody inspects the spammish repetition")), 0xe2293b2f);
 });
 
-test("it follows the specification step by step, at any length and place", () => {
-  fc.assert(
+test("it follows the specification step by step, at any length and place", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 90 }), fc.nat(90), fc.nat(90), (bytes, one, other) => {
       const from = Math.min(one, other, bytes.length);
       const end = Math.min(Math.max(one, other), bytes.length);
@@ -22,8 +22,8 @@ test("it follows the specification step by step, at any length and place", () =>
   );
 });
 
-test("any change of one aligned word is seen", () => {
-  fc.assert(
+test("any change of one aligned word is seen", async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ minLength: 1, maxLength: 200 }),
       fc.nat(),

@@ -15,7 +15,8 @@ import {
 } from "@quorate/catalog";
 import { machineSuite } from "../../packages/quorate/src/machine-suite/index.ts";
 import { FIRST_KEYED_GROUP, initialGroupMap, GROUPS_MAX } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
+import { generateValue } from "../../sim/src/world/generate-value.ts";
 
 /** Applies commands to a catalog, one after the other. */
 class Catalog {
@@ -77,7 +78,7 @@ const command: fc.Arbitrary<CatalogCommand> = fc.oneof(
 );
 
 for (const { name, run } of machineSuite(catalogMachine, {
-  command: (random) => fc.sample(command, { seed: Math.floor(random() * 2 ** 31), numRuns: 1 })[0]!,
+  command: (random) => generateValue(command, Math.floor(random() * 2 ** 31), 2).value_,
 })) {
   test(name, run);
 }
@@ -86,8 +87,8 @@ function isDisk(one: NodeDisk, other: NodeDisk): boolean {
   return one.node === other.node && one.incarnation === other.incarnation;
 }
 
-test("groups are created only once, and never change, no matter which nodes try it", () => {
-  fc.assert(
+test("groups are created only once, and never change, no matter which nodes try it", async () => {
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const catalog = new Catalog();
       for (const each of commands) {
@@ -103,8 +104,8 @@ test("groups are created only once, and never change, no matter which nodes try 
   );
 });
 
-test("a node has one disk that is not removed, and a removed disk never takes part again", () => {
-  fc.assert(
+test("a node has one disk that is not removed, and a removed disk never takes part again", async () => {
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const catalog = new Catalog();
       for (const each of commands) {
@@ -142,14 +143,14 @@ function groupsPerNode(zones: readonly string[], count: number): readonly number
   );
 }
 
-test("first members are in different zones if there are enough, and equal zones get equal shares", () => {
+test("first members are in different zones if there are enough, and equal zones get equal shares", async () => {
   const equalZones = fc
     .tuple(fc.integer({ min: 1, max: 6 }), fc.integer({ min: 1, max: 4 }), fc.integer({ min: 1, max: 100 }))
     .map(([zones, each, count]) => ({
       zones: Array.from({ length: zones * each }, (_, index) => `zone ${index % zones}`),
       count,
     }));
-  fc.assert(
+  await fc.assert(
     fc.property(equalZones, ({ zones, count }) => {
       const groups = groupsPerNode(zones, count);
       assert.ok(Math.max(...groups) - Math.min(...groups) <= 1, groups.join(" "));
@@ -158,9 +159,11 @@ test("first members are in different zones if there are enough, and equal zones 
   );
 });
 
-test("first members are in different zones if there are enough, also if the zones have different sizes", () => {
+test("first members are in different zones if there are enough, also if the zones have different sizes", async () => {
   const zones = fc.array(fc.constantFrom("a", "b", "c", "d", ""), { minLength: 1, maxLength: 12 });
-  fc.assert(fc.property(zones, fc.integer({ min: 1, max: 30 }), (each, count) => void groupsPerNode(each, count)));
+  await fc.assert(
+    fc.property(zones, fc.integer({ min: 1, max: 30 }), (each, count) => void groupsPerNode(each, count)),
+  );
 });
 
 test("groups are not created with a node that has not registered this disk, or is leaving", () => {

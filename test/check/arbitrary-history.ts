@@ -1,5 +1,5 @@
 import { HistoryRecorder, type History, type Scalar, type Value } from "../../packages/check/src/internal.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** The random choices for one event of a generated history. */
 interface Choice {

@@ -9,7 +9,7 @@ import {
   type Operation,
   type RevisionedOperation,
 } from "../../packages/check/src/internal.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { arbitraryLie, arbitraryRun, lieAbout } from "./by-revision/arbitrary-run.ts";
 import { someGuessFits } from "./by-revision/every-guess.ts";
 import { assertCoverage } from "../seeded-random.ts";
@@ -248,9 +248,9 @@ test("an operation that contradicts itself is refused", () => {
   refused(get("a", -1, 1, 1, 2), /saw modification revision -1/);
 });
 
-test("a run of a right store is never judged wrong", () => {
+test("a run of a right store is never judged wrong", async () => {
   let proven = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryRun(40), (run) => {
       const { verdict, witness } = checkByRevision(run);
       assert.notEqual(verdict, "not-linearizable", witness);
@@ -261,10 +261,10 @@ test("a run of a right store is never judged wrong", () => {
   assertCoverage(proven > 1_000, `only ${proven} of 2000 runs were proven right`);
 });
 
-test("runs, right ones and ones with lies, are judged as trying every guess judges them", () => {
+test("runs, right ones and ones with lies, are judged as trying every guess judges them", async () => {
   const seen = { linearizable: 0, "not-linearizable": 0, unknown: 0 };
   const lies = fc.array(arbitraryLie, { maxLength: 2 });
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryRun(8), lies, (truth, told) => {
       const run = told.reduce((before, lie) => lieAbout(before, lie), truth);
       fc.pre(run.filter((each) => each.kind === "write" && each.revision === 0).length <= 4);
@@ -278,10 +278,10 @@ test("runs, right ones and ones with lies, are judged as trying every guess judg
   assert.ok(seen.unknown < 50, JSON.stringify(seen));
 });
 
-test("what is linearizable by its revisions is so to the search, and what the search refuses is refused by revision", () => {
+test("what is linearizable by its revisions is so to the search, and what the search refuses is refused by revision", async () => {
   const seen = { linearizable: 0, "not-linearizable": 0, unknown: 0 };
   const lies = fc.array(arbitraryLie, { maxLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryRun(12), lies, (truth, told) => {
       const run = told.reduce((before, lie) => lieAbout(before, lie), truth).filter(isPutOrGet);
       const searched = check(asHistory(run), kv()).verdict;

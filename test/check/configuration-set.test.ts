@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ConfigurationSet } from "../../packages/check/src/configuration-set.ts";
 
-test("a configuration set says of each list of words whether it was added before, as a set of strings does", () => {
+test("a configuration set says of each list of words whether it was added before, as a set of strings does", async () => {
   const words = fc.array(fc.oneof(fc.nat(2), fc.constantFrom(0xffff_ffff, 0x8000_0000)), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(words, { maxLength: 400, size: "max" }), (lists) => {
       const set = new ConfigurationSet();
       const strings: Set<string> = new Set();

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { casRegister, check, HistoryRecorder, register, type Scalar } from "../../packages/check/src/internal.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { prefixOf } from "../../packages/check/src/history.ts";
 import { arbitraryHistory } from "./arbitrary-history.ts";
 import { someOrderFits } from "./permutations.ts";
 import { assertCoverage } from "../seeded-random.ts";
 
-test("the first bad event is the end of the shortest prefix that no order fits", () => {
+test("the first bad event is the end of the shortest prefix that no order fits", async () => {
   const small = fc.constantFrom<Scalar>(1, 2);
   const calls = { read: fc.constant(null), write: small, cas: fc.tuple(small, small) };
   let bad = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryHistory(calls, fc.constantFrom<Scalar>(null, 1, 2), 16), (history) => {
       let first = 0;
       for (let event = 1; event <= history.events && first === 0; event++) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assertCoverage } from "../seeded-random.ts";
 import { checkListAppend, readTransactions } from "../../packages/check/src/internal.ts";
 import type { ListStep, ListTransaction, Scalar } from "../../packages/check/src/internal.ts";
@@ -122,7 +122,7 @@ const arbitraryHistory = fc
     });
   });
 
-test("the verdict is that of a search over all serial orders", () => {
+test("the verdict is that of a search over all serial orders", async () => {
   const met = new Set<string>();
   const property = fc.property(arbitraryHistory, (history) => {
     const { verdict, anomalies } = checkListAppend(history);
@@ -130,7 +130,7 @@ test("the verdict is that of a search over all serial orders", () => {
     assert.equal(verdict !== "not-serializable", someOrderFits(history, false));
     for (const each of [verdict, ...anomalies.map(({ type }) => type)]) met.add(each);
   });
-  fc.assert(property, { seed: 2020, numRuns: 4000 });
+  await fc.assert(property, { seed: 2020, numRuns: 4000 });
   const wanted =
     "strictly-serializable serializable G0 G1a G1b G1c G-single G2 lost-update internal incompatible-order";
   const missed = wanted.split(" ").filter((each) => !met.has(each));

@@ -9,7 +9,7 @@ import {
   register,
   type Scalar,
 } from "../../packages/check/src/internal.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Search } from "../../packages/check/src/search.ts";
 import { arbitraryHistory, type Calls } from "./arbitrary-history.ts";
 import { someOrderFits } from "./permutations.ts";
@@ -27,9 +27,9 @@ const cases: readonly [Model, Calls, fc.Arbitrary<Scalar>][] = [
 ];
 
 for (const [model, calls, results] of cases) {
-  test(`the search of a ${model.name} finds an order exactly if trying all orders finds one`, () => {
+  test(`the search of a ${model.name} finds an order exactly if trying all orders finds one`, async () => {
     const seen = { linearizable: 0, "not-linearizable": 0, unknown: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(arbitraryHistory(calls, results, 14), ({ operations }) => {
         const verdict = new Search(operations, model).run(1_000_000);
         seen[verdict]++;

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { startTestCluster } from "quorate";
 import { type Commands, stepsOf } from "../model/harness/program.ts";
 import { COMMANDS as QUEUE_COMMANDS } from "../model/queues/commands.ts";
@@ -24,7 +24,7 @@ async function compare(t: TestContext, Client, commands: Commands, length: numbe
   const app = join(folder, "app.mjs");
   writeFileSync(app, QUEUE_APP);
   const known = Object.fromEntries(Object.entries(commands).filter(([name]) => name in Client.prototype));
-  const drawn = fc.sample(stepsOf(known), { seed: SEED, numRuns: length, unbiased: true });
+  const drawn = await fc.sample(stepsOf(known), { seed: SEED, numRuns: length, plugins: [fc.unbiased()] });
   const steps = [...drawn, { name: "end", parameters: [] }];
 
   const answersOf = async (library) => {

@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import * as machine from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { buildRelease, FIRST_RELEASE, withoutHistory } from "./releases.ts";
 
 const options = { skip: withoutHistory(FIRST_RELEASE) };
@@ -102,7 +102,7 @@ test(
       for (const chunk of chunks) restore.push(chunk);
       return restore.end();
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 30, maxLength: 60 }), fc.nat(29), (steps, checkpointAt) => {
         const original: machine.Composite = old.compose([
           oldKv.kvMachine(),

@@ -1,7 +1,7 @@
 /** For a long run: `QUORATE_PROGRAMS=2000 QUORATE_SEED=7 npm test -- test/etcd/differential.slow.test.ts` */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { lacks } from "../deploy/files.ts";
 import { programs, runProgram, watches } from "./programs.ts";
 import { Testbed } from "./servers.ts";
@@ -16,7 +16,7 @@ test(
     const [etcd, { urls }] = await Promise.all([bed.startEtcd(), bed.startNodes({ count: 1 })]);
     const clients = [bed.connect(urls[0]!), bed.connect(etcd)];
     let number = 0;
-    const property = fc.asyncProperty(programs, watches, async (program, watch) => {
+    const property = fc.property(programs, watches, async (program, watch) => {
       number += 1;
       const [own, expected] = await Promise.all(clients.map((client) => runProgram(client, number, program, watch)));
       for (const [index, outcome] of own!.entries())
@@ -24,7 +24,7 @@ test(
     });
     await fc.assert(property, {
       numRuns: Number(QUORATE_PROGRAMS),
-      includeErrorInReport: true,
+      plugins: [fc.defaultReporter({ includeErrorInReport: true })],
     });
   },
 );

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isInBounds, toBounds } from "@quorate/kv";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keyToText, textToKey, toKeyRange } from "../../packages/etcd/src/keys.ts";
 import { covers } from "../../packages/etcd/src/rights.ts";
 
@@ -16,28 +16,28 @@ const piece = fc.oneof(
 const key = fc.array(piece, { minLength: 1, maxLength: 4 }).map((pieces) => Buffer.concat(pieces));
 const RUNS = { seed: 1, numRuns: 5_000 };
 
-test("any bytes become a well-formed text, and come back", () => {
-  fc.assert(
+test("any bytes become a well-formed text, and come back", async () => {
+  await fc.assert(
     fc.property(key, (bytes) => bytes.equals(textToKey(Buffer.from(keyToText(bytes)).toString()))),
     RUNS,
   );
   assert.equal(keyToText(Buffer.from("\ufeffgrüße 😿 \ufffd")), "\ufeffgrüße 😿 \ufffd");
 });
 
-test("keys without characters above U+FFFF keep the order of their bytes", () => {
+test("keys without characters above U+FFFF keep the order of their bytes", async () => {
   const plain = key.filter((bytes) => !/[\u{10000}-\u{10ffff}]/u.test(bytes.toString()));
-  fc.assert(
+  await fc.assert(
     fc.property(plain, plain, (one, other) => keyToText(one) < keyToText(other) === one.compare(other) < 0),
     RUNS,
   );
 });
 
-test("the range of a text prefix has exactly its keys, and a right to the prefix covers it", () => {
+test("the range of a text prefix has exactly its keys, and a right to the prefix covers it", async () => {
   const property = fc.property(fc.constantFrom("a", "\x7f", "ÿ", "😿", "\ufffe"), key, (text, bytes) => {
     const prefix = Buffer.from(text);
     const range = toKeyRange(prefix, prefix.with(-1, prefix.at(-1)! + 1));
     assert.equal(isInBounds(toBounds(range), keyToText(bytes)), bytes.indexOf(prefix) === 0);
     assert.ok(covers([text], range));
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

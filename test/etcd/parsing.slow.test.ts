@@ -1,7 +1,7 @@
 /** Fuzzes all that the port parses itself. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toTransaction } from "../../packages/etcd/src/calls/operations.ts";
 import { EtcdError } from "../../packages/etcd/src/errors.ts";
 import { withDefaults } from "../../packages/etcd/src/messages.ts";
@@ -43,17 +43,17 @@ for (const { name, Splitter, encode, decode } of FORMATS) {
     return messages;
   };
 
-  test(`${name}: messages arrive unchanged, wherever the stream is cut`, () => {
+  test(`${name}: messages arrive unchanged, wherever the stream is cut`, async () => {
     const property = fc.property(
       fc.array(request, { maxLength: 3 }),
       fc.integer({ min: 1, max: 99 }),
       (messages, chunkBytes) =>
         assert.deepEqual(parse(Buffer.concat(messages.map(encode)), chunkBytes).map(show), messages.map(show)),
     );
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
-  test(`${name}: damaged messages are read or refused, and nothing else is thrown`, () => {
+  test(`${name}: damaged messages are read or refused, and nothing else is thrown`, async () => {
     const property = fc.property(
       request,
       fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 }),
@@ -67,7 +67,7 @@ for (const { name, Splitter, encode, decode } of FORMATS) {
         }
       },
     );
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
   test(`${name}: too many bytes, fields or levels are refused`, () => {

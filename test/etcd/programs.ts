@@ -1,7 +1,7 @@
 /** Random programs of etcd's calls, and a way to run them that makes two servers comparable. */
 import { EtcdError, type MethodName, METHODS, withDefaults } from "@quorate/etcd";
 import type { EtcdClient } from "@quorate/etcd/node";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /**
  * Keys are Latin-1 texts, to which a run adds its prefix. A revision is a rank: 1 is that of the start, and each change adds

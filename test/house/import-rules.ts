@@ -142,7 +142,13 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/server/portable",
       "@quorate/server/find-esbuild",
     ],
-    libraries: { acorn: "application/", "fast-check": "", esbuild: "mutants/", "oxc-parser": "mutants/" },
+    libraries: {
+      acorn: "application/",
+      "fast-check": "",
+      "pure-rand": "world/generate-value.ts",
+      esbuild: "mutants/",
+      "oxc-parser": "mutants/",
+    },
     nodePlaces: ["cli.ts", "cli/", "node/", "report/", "application/", "mutants/", "campaign/"],
   },
   io: {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { readInput, readLines, readTextFile } from "../../packages/io/src/internal.ts";
 
@@ -26,7 +26,7 @@ test("any lines are read alike in UTF-8, in UTF-16 with its mark, and with eithe
   const line = fc
     .tuple(fc.string({ unit }), fc.constantFrom(1, 1, 9_001))
     .map(([text, times]) => `{"${text.repeat(times)}`);
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(line, { minLength: 1, maxLength: 4 }),
     fc.constantFrom(...encodings),
     fc.constantFrom("", "\uFEFF"),

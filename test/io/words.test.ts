@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { escapeControls, escapeControlsInLines, shellWord } from "../../packages/io/src/internal.ts";
 
@@ -10,9 +10,9 @@ test("control characters are escaped, and other text stays", () => {
   assert.equal(escapeControlsInLines("a\r\n\tb\u001B"), "a\\r\n\tb\\u001b");
 });
 
-test("a shell reads each quoted word as it was", () => {
+test("a shell reads each quoted word as it was", async () => {
   const unit = fc.constantFrom(..."a1 '\"\\$`*~=#;&|(){}!\n\t\u001B\u009Bä".split(""));
-  const words = fc.sample(fc.string({ unit }), { seed: 1, numRuns: 300 });
+  const words = await fc.sample(fc.string({ unit }), { seed: 1, numRuns: 300 });
   const quoted = words.map((word) => shellWord(word, "linux")).join(" ");
   assert.equal(escapeControls(quoted), quoted);
   const printed = execFileSync("bash", ["-c", `printf '%s\\0' ${quoted}`], { encoding: "utf8" });

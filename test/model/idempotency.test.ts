@@ -1,6 +1,6 @@
 /** Calls to a plain and to a keyed machine. A few idempotency keys come again and again, from all callers. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keyed } from "@quorate/keyed";
 import { fromReducer, refuse } from "@quorate/machine";
 import { routingKeyOfRoom } from "@quorate/ranges";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { RangeOperator } from "@quorate/cluster";
 import { compare, type Keyspace, operation } from "@quorate/kv";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";

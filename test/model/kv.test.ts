@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { compare, operation } from "@quorate/kv";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { interleave, whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { QuorateError } from "@quorate/base";
 import { compare, operation } from "@quorate/kv";
 import { election, Fence, lock, type LockClient, type LockCommand } from "@quorate/lock";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isLogWrite } from "../../sim/src/faults/crash.ts";
 import { Patience } from "./harness/patience.ts";
 import { Caller, type Run } from "./harness/run.ts";

@@ -1,5 +1,5 @@
 import { entryKey } from "@quorate/kv";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { logWaitsOut } from "../../packages/sdk/src/logs/failures.ts";
 import { CheckedLog, LOG_EVENTS } from "../../sim/src/scenarios/workloads/checked-log.ts";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";

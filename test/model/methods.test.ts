@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import _ from "lodash";
 import { appMachine, codeMachine, room } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";

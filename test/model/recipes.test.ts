@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CONDUCTS } from "./harness/conduct.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

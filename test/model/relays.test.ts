@@ -1,6 +1,6 @@
 /** The client's own calls, reads and watches, mostly through nodes that do not lead. `relays/` says what must hold. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LOG_FAULTS } from "./harness/program.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

@@ -3,7 +3,7 @@ import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import { routingKeyOfRoom } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { loadModule } from "../../sim/src/application/run/deploys.ts";
 import { simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Run } from "./harness/run.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Conduct, CONDUCTS, workUntil } from "./harness/conduct.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

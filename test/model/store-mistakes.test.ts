@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { racesAtWrites } from "./races/amid.ts";

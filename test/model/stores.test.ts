@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { entryKey } from "@quorate/kv";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { logWaitsOut } from "../../packages/sdk/src/logs/failures.ts";
 import { Random } from "../../sim/src/scenarios/random.ts";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";

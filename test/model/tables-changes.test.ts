@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import type { Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

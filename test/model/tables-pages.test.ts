@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";

@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { idOf, play, stepsBy } from "./schedule.ts";
 import type { Setup, World } from "./world.ts";
 import { assertCoverage } from "../seeded-random.ts";
@@ -43,10 +43,10 @@ function contentionIn({ judge, nodes }: World): number {
   return Math.max(0, ...Array.from({ length: slots }, (_, index) => log.votes(index + 1).length));
 }
 
-test("with more than three contending ballots in a slot most of the time, no invariant breaks", () => {
+test("with more than three contending ballots in a slot most of the time, no invariant breaks", async () => {
   const contended: number[] = [];
   let first: string | null = null;
-  fc.assert(
+  await fc.assert(
     fc.property(setups, fc.array(duels, { minLength: 60, maxLength: 200, size: "max" }), (setup, schedule) => {
       try {
         contended.push(contentionIn(play(setup, schedule)));

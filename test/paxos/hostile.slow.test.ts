@@ -16,7 +16,7 @@ import {
   SLOT_MAX,
   type Sender,
 } from "@quorate/paxos";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keep } from "./disk.ts";
 import { configOf, incarnationOf, majorityOf, member } from "./nodes.ts";
 
@@ -246,9 +246,9 @@ class Honest {
   }
 }
 
-test("whatever others say, as long as fields are of their types, stops no node and takes nothing back that it promised or voted for", () => {
+test("whatever others say, as long as fields are of their types, stops no node and takes nothing back that it promised or voted for", async () => {
   let malformed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
       const honest = new Honest();
       for (const one of steps) honest.step(one);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { idOf, play, setups, steps } from "./schedule.ts";
 import type { Setup, Step } from "./world.ts";
 
@@ -41,7 +41,7 @@ const endMs = performance.now() + seconds * 1_000;
 let runs = 0;
 const arbitrary = fc.tuple(setups, fc.array(steps, { minLength: 10, maxLength: 160, size: "max" }));
 for (let part = 0; performance.now() < endMs; part++) {
-  for (const [setup, schedule] of fc.sample(arbitrary, { numRuns: 50, seed: seed * 100_000 + part })) {
+  for (const [setup, schedule] of await fc.sample(arbitrary, { numRuns: 50, seed: seed * 100_000 + part })) {
     if (performance.now() >= endMs) break;
     runs++;
     const id = failure(setup, schedule);

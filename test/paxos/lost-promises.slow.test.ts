@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { idOf, play, stepsBy } from "./schedule.ts";
 import type { Setup, Step } from "./world.ts";
 
@@ -43,10 +43,10 @@ const setups: fc.Arbitrary<Setup> = fc.record({
 /** Holds nothing back, so that most schedules begin with a leader. */
 const ELECTION: Step = { operation: "starve", a: 2, b: 0, c: 1 };
 
-test("no schedule in which nodes lose promises and regain votes breaks an invariant", () => {
+test("no schedule in which nodes lose promises and regain votes breaks an invariant", async () => {
   let first: string | null = null;
   const met = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(setups, fc.array(steps, { maxLength: 50, size: "max" }), (setup, schedule) => {
       try {
         for (const what of play(setup, [ELECTION, ...schedule]).rare.counts.keys()) met.add(what);
@@ -55,7 +55,7 @@ test("no schedule in which nodes lose promises and regain votes breaks an invari
         if (idOf(error) === first) throw error;
       }
     }),
-    { numRuns: RUNS, seed: 1, unbiased: true, endOnFailure: process.env["SCHEDULES_FAST"] === "1" },
+    { numRuns: RUNS, seed: 1, plugins: [fc.unbiased()], endOnFailure: process.env["SCHEDULES_FAST"] === "1" },
   );
   for (const what of [
     "regained vote",

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ViolationError } from "./judge.ts";
 import { OPERATIONS, type Setup, type Step, World } from "./world.ts";
 

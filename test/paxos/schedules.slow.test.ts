@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { idOf, play, setups, steps } from "./schedule.ts";
 import type { Setup, Step } from "./world.ts";
 
@@ -31,10 +31,10 @@ const examples = [
   afterRemoval(false, { operation: "wipe", a: 2, b: 0, c: 0 }),
 ];
 
-test("no schedule of loss, delay, duplication, crashes, contending ballots and changes of members breaks an invariant", () => {
+test("no schedule of loss, delay, duplication, crashes, contending ballots and changes of members breaks an invariant", async () => {
   let first: string | null = null;
   const sometimes = new Map<string, number>();
-  fc.assert(
+  await fc.assert(
     fc.property(setups, fc.array(steps, { minLength: 10, maxLength: 160, size: "max" }), (setup, schedule) => {
       try {
         const world = play(setup, schedule);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { plan } from "@quorate/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IS_ABRIDGED } from "../abridged.ts";
 import { diskOf, ModelCluster, type ModelNode } from "./model-cluster.ts";
 
@@ -57,10 +57,10 @@ function happen(cluster: ModelCluster, { kind, index }: Event): void {
   if (kind === "zone") node.zone = ["a", "b", "c", ""][index % 4]!;
 }
 
-test("whatever happens to the nodes, no group is endangered, and the cluster comes to rest with all replicas", () => {
+test("whatever happens to the nodes, no group is endangered, and the cluster comes to rest with all replicas", async () => {
   const zones = fc.array(fc.constantFrom("a", "b", "c"), { minLength: 3, maxLength: 6 });
   const replicas = fc.constantFrom(1, 3, 3, 5);
-  fc.assert(
+  await fc.assert(
     fc.property(zones, replicas, fc.array(event, { maxLength: 25 }), (first, wanted, events) => {
       const groups = Array.from({ length: 9 }, (_, index) => ({
         bytes: 20e6 + ((index * 7) % 9) * 100e6,

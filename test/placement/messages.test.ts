@@ -11,11 +11,11 @@ import {
   plan,
   stepCodec,
 } from "@quorate/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { randomView } from "./random-view.ts";
 
-test("reports and steps are the same after they were sent", () => {
-  fc.assert(
+test("reports and steps are the same after they were sent", async () => {
+  await fc.assert(
     fc.property(randomView, (view) => {
       for (const { report } of view.nodes) {
         if (report !== null) assert.deepEqual(nodeReportCodec.decode(nodeReportCodec.encode(report)), report);
@@ -25,8 +25,8 @@ test("reports and steps are the same after they were sent", () => {
   );
 });
 
-test("a replica that waits for a snapshot or has stopped reports no members", () => {
-  const [view] = fc.sample(
+test("a replica that waits for a snapshot or has stopped reports no members", async () => {
+  const [view] = await fc.sample(
     randomView.filter(({ nodes }) => nodes.some(({ report }) => report !== null && report.groups.length > 0)),
     { numRuns: 1, seed: 1 },
   );

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { plan, type Step, type View } from "@quorate/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ModelCluster, type ModelGroup, type ModelNode } from "./model-cluster.ts";
 
 const MINUTE = 60_000;
@@ -41,8 +41,8 @@ function arrivalsOf(steps: readonly Step[]): number {
   return steps.filter(({ why }) => why.includes("gets a replica")).length;
 }
 
-test("the replicas of a dead node are made again on all others, none of which takes over 40 %", () => {
-  fc.assert(
+test("the replicas of a dead node are made again on all others, none of which takes over 40 %", async () => {
+  await fc.assert(
     fc.property(groupsOf(64), (groups) => {
       const cluster = new ModelCluster({ zones: ["", "", "", "", ""], groups });
       cluster.settle();
@@ -66,8 +66,8 @@ test("the replicas of a dead node are made again on all others, none of which ta
   );
 });
 
-test("two empty nodes that join three full ones get 80 to 120 % of the mean, and then nothing moves", () => {
-  fc.assert(
+test("two empty nodes that join three full ones get 80 to 120 % of the mean, and then nothing moves", async () => {
+  await fc.assert(
     fc.property(groupsOf(64), (groups) => {
       const cluster = new ModelCluster({ zones: ["", "", ""], groups });
       cluster.settle();
@@ -100,8 +100,8 @@ function settled(zones: readonly string[], replicas = 3): ModelCluster {
   return cluster;
 }
 
-test("the replicas of a disk that may have forgotten promises are made again on other nodes", () => {
-  fc.assert(
+test("the replicas of a disk that may have forgotten promises are made again on other nodes", async () => {
+  await fc.assert(
     fc.property(groupsOf(20), (groups) => {
       const cluster = new ModelCluster({ zones: ["", "", "", "", ""], groups });
       cluster.settle();
@@ -346,8 +346,8 @@ test("a controller that dies after each single step is continued by the next one
   assert.deepEqual(plan(cluster.view()).steps, []);
 });
 
-test("orders of a second controller with an old view do no harm, and delay nothing for long", () => {
-  fc.assert(
+test("orders of a second controller with an old view do no harm, and delay nothing for long", async () => {
+  await fc.assert(
     fc.property(groupsOf(12), fc.integer({ min: 1, max: 60 }), (groups, lag) => {
       const cluster = new ModelCluster({ zones: ["", "", "", "", ""], groups });
       cluster.stop(cluster.nodes[0]!);
@@ -366,8 +366,8 @@ test("orders of a second controller with an old view do no harm, and delay nothi
   );
 });
 
-test("reports of different ages do no harm either, and the cluster comes to rest as soon as the nodes do", () => {
-  fc.assert(
+test("reports of different ages do no harm either, and the cluster comes to rest as soon as the nodes do", async () => {
+  await fc.assert(
     fc.property(groupsOf(12), fc.array(fc.nat(7), { minLength: 64, maxLength: 64 }), (groups, ages) => {
       const cluster = new ModelCluster({ zones: ["a", "b", "c", "a", "b", "c"], groups });
       cluster.nodes[0]!.state = "leaving";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planRanges, RANGE_LIMITS } from "@quorate/placement";
 import { ALL_KEYS, KEYSPACE_MACHINE } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const LIMITS = { ...RANGE_LIMITS, splitBytes: Infinity, mergeBytes: 250 };
 const BYTES_MIN = 250;
@@ -65,10 +65,10 @@ function settle(cluster: Cluster, error: number = 1): void {
   assert.fail("the steps do not end");
 }
 
-test("as a cluster grows, no node keeps a quarter more than the mean, and the moves end", () => {
+test("as a cluster grows, no node keeps a quarter more than the mean, and the moves end", async () => {
   const additions = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 4 });
   const errors = fc.integer({ min: 50, max: 150 }).map((percent) => percent / 100);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: BYTES_MIN + 1, max: 5_000 }), additions, errors, (bytes, added, error) => {
       const groups = [{ voters: [1, 2, 3], bytes }];
       let nodes = 3;

@@ -12,7 +12,7 @@ import {
   type RangePlanView,
 } from "@quorate/placement";
 import { covers, hasKey, initialHints, IntervalMap, KEYSPACE_MACHINE, tenantOf, tenantPrefix } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const limits = { ...RANGE_LIMITS, splitBytes: 256, mergeBytes: 64 };
 const TENANT = tenantPrefix("orders", "");
@@ -56,8 +56,8 @@ function ownersOf(all: readonly { owner: number; bytes: number }[]): IntervalMap
   return owners;
 }
 
-test("the largest group above the limit splits, into a nearly empty group or a new one, if its keys may move", () => {
-  fc.assert(
+test("the largest group above the limit splits, into a nearly empty group or a new one, if its keys may move", async () => {
+  await fc.assert(
     fc.property(pieces, (all) => {
       const view = viewOf(ownersOf(all), 1, []);
       const sizes = view.groups.map(bytesOf);
@@ -74,9 +74,9 @@ test("the largest group above the limit splits, into a nearly empty group or a n
   );
 });
 
-test("merges end, keep manual cuts and the least number of groups, and cause no split", () => {
+test("merges end, keep manual cuts and the least number of groups, and cause no split", async () => {
   const small = pieces.map((all) => all.map((piece) => ({ ...piece, bytes: piece.bytes % 30 })));
-  fc.assert(
+  await fc.assert(
     fc.property(
       small,
       fc.integer({ min: 1, max: 4 }),
@@ -121,11 +121,11 @@ test("load splits a group only if it dominates a node that is long overloaded, a
   assert.equal(plan([5_000, 5_000, 5_000], 60_000, 20), null);
 });
 
-test("a cut leaves weight on both sides, and is inside a tenant only if that has half of it", () => {
+test("a cut leaves weight on both sides, and is inside a tenant only if that has half of it", async () => {
   const key = fc
     .tuple(fc.constantFrom("ann", "ben", "cy"), fc.constantFrom("a", "b", "c", "d", "e"))
     .map(([tenant, name]) => tenantPrefix("mail", tenant) + name);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uniqueArray(fc.tuple(key, fc.integer({ min: 1, max: 9 })), { minLength: 2, selector: ([from]) => from }),
       (weights) => {
@@ -157,9 +157,9 @@ test("a group of any size splits into parts that need no further split", () => {
   }
 });
 
-test("after any cut of the logs of moves, a repair gives each key to its newest copy, and all forwards lead there", () => {
+test("after any cut of the logs of moves, a repair gives each key to its newest copy, and all forwards lead there", async () => {
   const move = fc.record({ piece: fc.nat(6), to: fc.nat(3) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(move, { maxLength: 8 }),
       fc.array(fc.nat(9), { minLength: 4, maxLength: 4 }),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkMembers, type Member } from "@quorate/paxos";
 import { type GroupReport, plan, type Step, type View, type ViewedNode } from "@quorate/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { diskOf } from "./model-cluster.ts";
 import { randomView } from "./random-view.ts";
 
@@ -37,8 +37,8 @@ function without(members: readonly Member[], others: readonly Member[]): readonl
   return members.filter((member) => !others.some((other) => diskOf(other) === diskOf(member)));
 }
 
-test("the same view gives the same plan, whatever the order of its parts", () => {
-  fc.assert(
+test("the same view gives the same plan, whatever the order of its parts", async () => {
+  await fc.assert(
     fc.property(randomView, (view) => {
       const reversed = view.nodes.toReversed().map((node) => {
         if (node.report === null) return node;
@@ -51,8 +51,8 @@ test("the same view gives the same plan, whatever the order of its parts", () =>
   );
 });
 
-test("a group gets at most one step, which names the membership in force and says why", () => {
-  fc.assert(
+test("a group gets at most one step, which names the membership in force and says why", async () => {
+  await fc.assert(
     fc.property(randomView, (view) => {
       const { steps } = plan(view);
       assert.equal(new Set(steps.map(({ group }) => group)).size, steps.length);
@@ -88,8 +88,8 @@ function checkChange(view: View, { group, why, target }: Extract<Step, { kind: "
   return newMembers.map(({ node }) => node);
 }
 
-test("no step removes a voter before its replacement has caught up, or overloads a node", () => {
-  fc.assert(
+test("no step removes a voter before its replacement has caught up, or overloads a node", async () => {
+  await fc.assert(
     fc.property(randomView, (view) => {
       const arrivals = plan(view).steps.flatMap((step) => (step.kind === "change" ? checkChange(view, step) : []));
       for (const node of arrivals) assert.ok(arrivals.filter((other) => other === node).length <= 2);
@@ -98,8 +98,8 @@ test("no step removes a voter before its replacement has caught up, or overloads
   );
 });
 
-test("leadership passes only to a voter that has caught up", () => {
-  fc.assert(
+test("leadership passes only to a voter that has caught up", async () => {
+  await fc.assert(
     fc.property(randomView, (view) => {
       for (const step of plan(view).steps) {
         if (step.kind !== "hand-over") continue;

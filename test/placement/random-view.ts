@@ -1,6 +1,6 @@
 import { MAJORITY, type Member } from "@quorate/paxos";
 import type { GroupReport, NodeReport, View, ViewedNode } from "@quorate/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** The slot of the newest membership in a random view. */
 const SLOT = 7;

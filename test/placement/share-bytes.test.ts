@@ -11,7 +11,7 @@ import {
   sharingOf,
 } from "@quorate/placement";
 import { ALL_KEYS, hasKey, intersect, IntervalMap, KEYSPACE_MACHINE, tenantPrefix } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const machine = KEYSPACE_MACHINE;
 const LIMITS = { ...RANGE_LIMITS, splitBytes: 256, mergeBytes: 64 };
@@ -98,11 +98,11 @@ class IdleCluster {
   }
 }
 
-test("as nodes come and go, the bytes are shared among them, and splits and merges never undo each other", () => {
+test("as nodes come and go, the bytes are shared among them, and splits and merges never undo each other", async () => {
   const tenant = fc.record({ name: fc.nat(999), bytes: fc.nat(250) });
   const tenants = fc.uniqueArray(tenant, { minLength: 1, maxLength: 4, selector: ({ name }) => name });
   const nodeCounts = fc.array(fc.integer({ min: 3, max: 18 }), { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(tenants, nodeCounts, fc.constantFrom(16, 64, 1_000), (all, counts, mergeBytes) => {
       const cluster = new IdleCluster(all);
       for (const nodes of counts) {

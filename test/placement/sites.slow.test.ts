@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogMachine, chooseFirstMembers, type SiteSettings } from "@quorate/catalog";
 import { describeSurvival, Links, type SiteStatus, siteStatusOf } from "@quorate/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ModelCluster, type ModelGroup } from "./model-cluster.ts";
 
 const NAMES = ["east", "west", "north", "south"];
@@ -58,8 +58,8 @@ const layouts = fc
   .map((layout) => ({ ...layout, leaders: layout.leaders.filter((site) => layout.sites.includes(site)) }))
   .filter(({ sites, replicas }) => refusalOf(sites, { replicas }) === "");
 
-test("every accepted layout comes to rest spread over sites, then zones, and with its leaders where they should be", () => {
-  fc.assert(
+test("every accepted layout comes to rest spread over sites, then zones, and with its leaders where they should be", async () => {
+  await fc.assert(
     fc.property(layouts, ({ sites, replicas, leaders, zones, hasZones }) => {
       const cluster = clusterOf(sites, { replicas, leaders }, hasZones ? zones.slice(0, sites.length) : undefined);
       cluster.settle();
@@ -80,8 +80,8 @@ test("every accepted layout comes to rest spread over sites, then zones, and wit
   );
 });
 
-test("at any moment, the status names exactly the groups that the loss of a site stops", () => {
-  fc.assert(
+test("at any moment, the status names exactly the groups that the loss of a site stops", async () => {
+  await fc.assert(
     fc.property(layouts, fc.nat(8), fc.nat(12), ({ sites, replicas }, rounds, stopped) => {
       const cluster = clusterOf(sites, { replicas });
       cluster.control(rounds * 5_000);
@@ -146,8 +146,8 @@ test("while a node has no site, nothing moves between sites, and the status assu
   assert.match(describeSurvival(status).at(-1)!, /node 3 has no site/);
 });
 
-test("new groups begin in as many sites as possible", () => {
-  fc.assert(
+test("new groups begin in as many sites as possible", async () => {
+  await fc.assert(
     fc.property(layouts, ({ sites, zones }) => {
       const nodes = sites.map((site, index) => ({ node: index + 1, incarnation: 1, site, zone: zones[index]! }));
       for (const { firstMembers } of chooseFirstMembers(nodes, 5))

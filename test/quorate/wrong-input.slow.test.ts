@@ -4,7 +4,7 @@ import type { Clock, QuorateError } from "@quorate/base";
 import { compare, kv, kvMachine, operation } from "@quorate/kv";
 import { lock } from "@quorate/lock";
 import type { Caller } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { connect, createNode, restoreSnapshot, saveFolders, saveSnapshot, startTestCluster } from "quorate";
 
 /** In a full test run, `quorate` and `@quorate/machine` are built separately, so each has this class. */
@@ -99,11 +99,11 @@ function property(target: object, called: string, skipped: readonly string[] = [
   const names = Object.keys(target).filter((name) => !skipped.includes(name));
   const methods = target as Record<string, (...given: unknown[]) => unknown>;
   return fc.assert(
-    fc.asyncProperty(fc.constantFrom(...names), listOfJunk, (name, given) =>
+    fc.property(fc.constantFrom(...names), listOfJunk, (name, given) =>
       isClear(`${called}.${name}`, () => methods[name]!(...given)),
     ),
     { numRuns: 1_500 },
-  ) as Promise<void>;
+  );
 }
 
 describe("wrong input", () => {
@@ -114,7 +114,7 @@ describe("wrong input", () => {
     await property(operation, "operation");
     await property(compare, "compare");
     await fc.assert(
-      fc.asyncProperty(listOfJunk, listOfJunk, junk, (when, then, options) =>
+      fc.property(listOfJunk, listOfJunk, junk, (when, then, options) =>
         isClear("transaction", () =>
           kv(caller)
             .transaction()
@@ -142,7 +142,7 @@ describe("wrong input", () => {
         (error) => isQuorateError(error) && error.code === "BAD_OPTION",
       );
     }
-    await fc.assert(fc.asyncProperty(junk, (given) => isClear("connect", () => connect(given as string).close())));
+    await fc.assert(fc.property(junk, (given) => isClear("connect", () => connect(given as string).close())));
   });
 
   it("of functions that start or save something is refused before they touch anything", async () => {

@@ -15,13 +15,13 @@ import {
   POSITIONS,
   RANGES_MAX,
 } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const machines = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 5 }), { maxLength: 4 });
 const maps = fc.record({ version: fc.integer({ min: 1 }), count: fc.integer({ min: 1, max: GROUPS_MAX }), machines });
 
-test("the group of a key is the one whose first positions contain the key", () => {
-  fc.assert(
+test("the group of a key is the one whose first positions contain the key", async () => {
+  await fc.assert(
     fc.property(maps, fc.string(), ({ version, count, machines: inMainGroup }, key) => {
       const map = initialGroupMap(version, count, inMainGroup);
       const group = groupOf(map, "another machine", key);
@@ -39,10 +39,10 @@ test("the groups of a machine are those that own its keys", () => {
   assert.deepEqual(groupsOf(map, "another machine"), [2, 3, 4]);
 });
 
-test("a key is found in every range of a map whose ranges have moved, by a plain search too", () => {
+test("a key is found in every range of a map whose ranges have moved, by a plain search too", async () => {
   const cuts = fc.uniqueArray(fc.integer({ min: 1, max: POSITIONS - 1 }), { maxLength: 12 });
-  const owners = fc.infiniteStream(fc.integer({ min: 1, max: 9 }));
-  fc.assert(
+  const owners = fc.iterator(fc.integer({ min: 1, max: 9 }), { minLength: Infinity });
+  await fc.assert(
     fc.property(
       fc.dictionary(fc.constantFrom("b", "d", "f"), cuts),
       cuts,
@@ -74,8 +74,8 @@ test("a key is found in every range of a map whose ranges have moved, by a plain
   );
 });
 
-test("a map comes back equal from a frame and from a JSON file", () => {
-  fc.assert(
+test("a map comes back equal from a frame and from a JSON file", async () => {
+  await fc.assert(
     fc.property(maps, ({ version, count, machines: inMainGroup }) => {
       const map = initialGroupMap(version, count, inMainGroup);
       const tuple = groupMapField.encode(map);

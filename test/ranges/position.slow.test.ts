@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { positionOf, POSITIONS } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 test("positions never change: these were computed by binascii.crc_hqx of Python", () => {
   const known = { "": 0, a: 0x7c87, "123456789": 0x31c3, "room-42": 0x793f, "é€😀": 0x5f6f };
   assert.deepEqual(Object.fromEntries(Object.keys(known).map((key) => [key, positionOf(key)])), known);
 });
 
-test("every key has a position, also with characters that have no UTF-8", () => {
-  fc.assert(
+test("every key has a position, also with characters that have no UTF-8", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary", maxLength: 20 }), fc.boolean(), (text, isBroken) => {
       const position = positionOf(isBroken ? `${text}\ud800` : text);
       assert.ok(Number.isInteger(position) && position >= 0 && position < POSITIONS);

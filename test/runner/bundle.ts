@@ -23,7 +23,8 @@ function findLocatedFiles(): string[] {
     .filter((path) => readFileSync(path, "utf8").includes("import.meta"));
 }
 const LOCATED_FILES = findLocatedFiles();
-const SEEDED_FAST_CHECK = join(TEST_FOLDER, "runner", "seeded-fast-check.ts");
+const RUNNER_FOLDER = join(TEST_FOLDER, "runner");
+const SEEDED_FAST_CHECK = join(RUNNER_FOLDER, "seeded-fast-check.ts");
 
 function matchPaths(paths: readonly string[]): RegExp {
   return new RegExp(`^(?:${paths.map((path) => path.replaceAll(/[\\^$.*+?()[\]{}|]/gu, "\\$&")).join("|")})$`);
@@ -34,7 +35,7 @@ const WORKSPACE: Plugin = {
   name: "workspace",
   setup(bundler) {
     bundler.onResolve({ filter: /^fast-check$/ }, ({ importer }) =>
-      importer.startsWith(TEST_FOLDER) && importer !== SEEDED_FAST_CHECK ? { path: SEEDED_FAST_CHECK } : undefined,
+      importer.startsWith(TEST_FOLDER) && dirname(importer) !== RUNNER_FOLDER ? { path: SEEDED_FAST_CHECK } : undefined,
     );
     bundler.onResolve({ filter: /^(?:[^./@]|@[^q])/ }, () => ({ external: true }));
     bundler.onLoad({ filter: matchPaths(LOCATED_FILES) }, ({ path }) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sqlCommand } from "quorate/sqlite";
 import { splitCall } from "../../packages/sqlite/src/commands/parts.ts";
 import { readRecords, RecordWriter } from "../../packages/sqlite/src/commands/records.ts";
@@ -31,7 +31,7 @@ function entriesOf(name: string, options = {}) {
   return [...parts.map((part) => ({ ...part, dateMs: last.dateMs })), last];
 }
 
-test("records are read back, wherever their chunks end", () => {
+test("records are read back, wherever their chunks end", async () => {
   const property = fc.property(fc.array(fc.string()), fc.array(fc.nat(100)), (values, cuts) => {
     const writer = new RecordWriter();
     for (const value of values) writer.add(value);
@@ -40,7 +40,7 @@ test("records are read back, wherever their chunks end", () => {
     const chunks = starts.map((start, index) => bytes.subarray(start, starts[index + 1]));
     assert.deepEqual([...readRecords(chunks)], values);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 test("parts are invisible, and outlast other writes, restarts, snapshots and a VACUUM", NEEDS_SQLITE, async (t) => {

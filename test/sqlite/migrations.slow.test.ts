@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sqlCommand } from "quorate/sqlite";
 import { runMigration } from "../../packages/sqlite/src/migrations/migration-connection.ts";
 import { coordinatorOf } from "../../packages/sqlite/src/transactions/coordinator.ts";
@@ -60,7 +60,7 @@ test("the connection of a migration gives the results and the data of a plain fi
     size: "max",
   });
   const crash = new Error("the migration fails at its end");
-  const property = fc.asyncProperty(programs, async (drawn) => {
+  const property = fc.property(programs, async (drawn) => {
     const file = new DatabaseSync(":memory:", { returnArrays: true, readBigInts: true });
     const onFile = { exec: async (sql) => file.exec(sql), run: async (sql) => ({ arrays: file.prepare(sql).all() }) };
     file.exec(SCHEMA);

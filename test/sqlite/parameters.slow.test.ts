@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Kysely, sql, SqliteDialect } from "kysely";
 import { drizzleMigrator, kyselyDialect, openDrizzle, sqlCommand } from "../../packages/sqlite/src/index.ts";
 import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
@@ -11,7 +11,7 @@ const SCHEMA = "CREATE TABLE users (id, phone); INSERT INTO users VALUES (1, '55
 const BAD_OPTION = { code: "BAD_OPTION", outcome: "not-applied" };
 const phoneOf = (db) => firstValue(db, "SELECT phone FROM users");
 
-test("SQL is refused exactly if SQLite would bind NULL to one of its parameters", NEEDS_SQLITE, () => {
+test("SQL is refused exactly if SQLite would bind NULL to one of its parameters", NEEDS_SQLITE, async () => {
   const plain = new DatabaseSync(":memory:");
   const parameter = fc.constantFrom("?", "?", "?1", "?2", "?4", ":a", ":A", "@b", "$c", "#d", "$é", "$e::f(g)", "$7");
   const decoy = fc.constantFrom(
@@ -43,7 +43,7 @@ test("SQL is refused exactly if SQLite would bind NULL to one of its parameters"
     if (row.includes(null)) assert.throws(() => sqlCommand([[text, values]]), BAD_OPTION);
     else assert.deepEqual(sqlCommand([[text, values]]).sql, [[text, values]]);
   });
-  fc.assert(property, { numRuns: 5_000 });
+  await fc.assert(property, { numRuns: 5_000 });
   assert.equal(verdicts.size, 2);
 });
 

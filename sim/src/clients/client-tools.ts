@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import type fc from "fast-check";
+import type { Arbitrary } from "../world/generate-value.ts";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { type Draw, Draws } from "./draws.ts";
 
@@ -38,9 +38,9 @@ export interface ClientTools {
    */
   random(what: number): number;
   /** Draws a value that depends only on the seed, the client and `what`. */
-  draw<T>(arbitrary: fc.Arbitrary<T>, what: number): T;
+  draw<T>(arbitrary: Arbitrary<T>, what: number): T;
   /** Draws the next value of a fast-check arbitrary. It shrinks with a failure. */
-  draw<T>(arbitrary: fc.Arbitrary<T>): T;
+  draw<T>(arbitrary: Arbitrary<T>): T;
   /** Whether the load phase still runs. The program must return soon after this becomes false. */
   isLoaded(): boolean;
   /** Reports a violation of an invariant, described by `witness`, and ends the run. */
@@ -64,7 +64,7 @@ export function createClientTools(
   return {
     ...tools,
     random: (what) => keyedFraction(seed, Purpose.program, number, what),
-    draw: <T>(arbitrary: fc.Arbitrary<T>, given?: number): T => {
+    draw: <T>(arbitrary: Arbitrary<T>, given?: number): T => {
       const what = given ?? --lastDraw;
       const draw = draws.draw(arbitrary, keyedBits(seed, Purpose.program, number, what, 1) | 0, number, what);
       onDraw?.(draw);

@@ -4,9 +4,11 @@
  * A replay names a shrunk value by its path, such as `0:2:1`: the second shrink of the third shrink of the drawn value.
  * The shrinks of `fc.commands` depend on which commands have run. So a step lists that too, as in `0:2/1101`.
  */
-import fc from "fast-check";
+import { type Arbitrary, type Generated, generateValue } from "../world/generate-value.ts";
 
 const UNSHRUNK = "0";
+/** As in the first run of a property of fast-check. */
+const BIAS_FACTOR = 2;
 
 /** The wrapper that `fc.commands` puts around each command. */
 interface Command {
@@ -18,12 +20,12 @@ export class Draw<T = unknown> {
   readonly id: string;
   /** False if all calls of its client up to the next draw were left out, so that the value has hardly mattered. */
   isUsed = true;
-  readonly #arbitrary: fc.Arbitrary<T>;
+  readonly #arbitrary: Arbitrary<T>;
   readonly #seed: number;
   readonly #path: string;
-  readonly #drawn: fc.Value<T>;
+  readonly #drawn: Generated<T>;
 
-  constructor(id: string, arbitrary: fc.Arbitrary<T>, seed: number, path: string) {
+  constructor(id: string, arbitrary: Arbitrary<T>, seed: number, path: string) {
     this.id = id;
     this.#arbitrary = arbitrary;
     this.#seed = seed;
@@ -47,22 +49,17 @@ export class Draw<T = unknown> {
     return this.#follow(path) === undefined ? undefined : path;
   }
 
-  #generate(): fc.Value<T> {
-    return fc.sample(new WithContext(this.#arbitrary), {
-      seed: this.#seed,
-      numRuns: 1,
-      path: UNSHRUNK,
-      examples: [],
-    })[0]!;
+  #generate(): Generated<T> {
+    return generateValue(this.#arbitrary, this.#seed, BIAS_FACTOR);
   }
 
-  #follow(path: string): fc.Value<T> | undefined {
+  #follow(path: string): Generated<T> | undefined {
     try {
       let drawn = this.#generate();
       for (const step of path.split(":").slice(1)) {
         const [index, ran = ""] = step.split("/");
         for (const [place, command] of findCommands(drawn.context).entries()) command.hasRan = ran[place] === "1";
-        const next = this.#arbitrary.shrink(drawn.value_, drawn.context).drop(Number(index)).next();
+        const next = Iterator.from(this.#arbitrary.shrink(drawn.value_, drawn.context)).drop(Number(index)).next();
         if (next.done === true) return undefined;
         drawn = next.value;
       }
@@ -86,7 +83,7 @@ export class Draws {
     this.#paths = paths;
   }
 
-  draw<T>(arbitrary: fc.Arbitrary<T>, seed: number, client: number, what: number): Draw<T> {
+  draw<T>(arbitrary: Arbitrary<T>, seed: number, client: number, what: number): Draw<T> {
     const id = `${client}:${what}`;
     const draw = new Draw(id, arbitrary, seed, this.#paths[id] ?? UNSHRUNK);
     const recent = this.#recent.get(client);
@@ -102,28 +99,6 @@ export class Draws {
     recent.hasCalled = true;
     for (const draw of recent.draws) draw.isUsed = isSent;
     if (isSent) this.#recent.delete(client);
-  }
-}
-
-/** Lets `fc.sample` return a value together with the context that shrinking needs. */
-class WithContext<T> extends fc.Arbitrary<fc.Value<T>> {
-  readonly #inner: fc.Arbitrary<T>;
-
-  constructor(inner: fc.Arbitrary<T>) {
-    super();
-    this.#inner = inner;
-  }
-
-  generate(random: fc.Random, bias: number | undefined): fc.Value<fc.Value<T>> {
-    return new fc.Value(this.#inner.generate(random, bias), undefined);
-  }
-
-  canShrinkWithoutContext(_value: unknown): _value is fc.Value<T> {
-    return false;
-  }
-
-  shrink(): fc.Stream<fc.Value<fc.Value<T>>> {
-    return fc.Stream.nil();
   }
 }
 

@@ -1,5 +1,6 @@
 import { type Fault, type FaultKind, FAULT_NODE_MAX } from "../facts/fault.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
+import { generateValue } from "../world/generate-value.ts";
 
 /**
  * Returns a generator of random fault schedules (an arbitrary of fast-check) for a load phase of
@@ -38,8 +39,8 @@ export function scheduleOf(
   gapMs: number,
   fromMs: number = 0,
 ): readonly Fault[] {
-  const [faults] = fc.sample(arbitrarySchedule(kinds, seconds, gapMs), { seed: seed | 0, numRuns: 1, unbiased: true });
-  return faults!.map((fault, index) => (index === 0 && fromMs > 0 ? { ...fault, gapMs: fromMs + fault.gapMs } : fault));
+  const faults = generateValue(arbitrarySchedule(kinds, seconds, gapMs), seed, undefined).value_;
+  return faults.map((fault, index) => (index === 0 && fromMs > 0 ? { ...fault, gapMs: fromMs + fault.gapMs } : fault));
 }
 
 /** Keeps only the faults with these numbers, counted from 1. They strike at the same times as before. */

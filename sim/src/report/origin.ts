@@ -3,7 +3,7 @@
  * other code may pass although its bug is still there.
  */
 import { RELEASE } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** `release/build.ts` replaces this text with a digest of the package's code. */
 const CODE_DIGEST = "unbundled-source";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Fault } from "../facts/fault.ts";
 import type { Attempts } from "./attempts.ts";
 

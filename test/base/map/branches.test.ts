@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { branchOf, findChild, removeChild, splitChild } from "../../../packages/base/src/map/branches.ts";
 
 /** Few letters, so that keys often share an abbreviation, or differ from its padding only in length. */
@@ -9,11 +9,11 @@ const anyKey = fc
   .tuple(fc.constantFrom("", "s", "stem", "stem", "stem\0\0\0\0"), ending)
   .map((parts) => parts.join(""));
 
-test("a branch finds the child that a comparison with each fence finds, while fences come and go", () => {
+test("a branch finds the child that a comparison with each fence finds, while fences come and go", async () => {
   // So few fences often have a common prefix.
   const anyFirstFences = fc.uniqueArray(anyKey, { maxLength: 3 });
   const anyChange = fc.oneof({ arbitrary: anyKey, weight: 2 }, fc.nat());
-  fc.assert(
+  await fc.assert(
     fc.property(anyFirstFences, fc.array(anyChange, { maxLength: 30 }), fc.array(anyKey), (first, changes, keys) => {
       let branch = branchOf(first.toSorted(), ["block", ...first.map(() => "block")]);
       const countUpTo = (key: string): number => branch.fences.filter((fence) => fence <= key).length;

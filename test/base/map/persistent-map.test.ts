@@ -15,7 +15,7 @@ import {
   PersistentMap,
   tagAsMap,
 } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { seededRandom } from "../../seeded-random.ts";
 
 type Entry = [MapKey, unknown];
@@ -63,9 +63,9 @@ const anyRange = fc.oneof(
 );
 const anyChange = fc.record({ key: anyKey, value: anyValue, deletes: fc.nat(3).map((draw) => draw === 0) });
 
-test("each version of a map behaves as a sorted array, and equal maps have equal bytes", (t) => {
+test("each version of a map behaves as a sorted array, and equal maps have equal bytes", async (t) => {
   t.after(lowerKnobs({ "maps.pageBytes": 300, "maps.blockLengthMax": 60, "maps.childrenMax": 3 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyChange, { maxLength: 120, size: "max" }), fc.array(anyRange), (changes, ranges) => {
       const versions = [{ map: PersistentMap.empty<MapKey>(), sorted: [] as Entry[] }];
       for (const { key, value, deletes } of changes) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FairQueue } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 function createQueue() {
   const time = { nowMs: 0 };
@@ -49,7 +49,7 @@ test("callers with a backlog get equal shares of the cost", () => {
   assert.equal(take(210).filter((key) => key === "large").length, 10);
 });
 
-test("each item leaves once, in the order of its key", () => {
+test("each item leaves once, in the order of its key", async () => {
   const step = fc.record({
     action: fc.constantFrom("add", "add", "addFirst", "take", "remove"),
     key: fc.nat(4),
@@ -88,7 +88,7 @@ test("each item leaves once, in the order of its key", () => {
       );
     }
   };
-  fc.assert(fc.property(fc.array(step, { size: "medium" }), check), { seed: 1 });
+  await fc.assert(fc.property(fc.array(step, { size: "medium" }), check), { seed: 1 });
 });
 
 test("with three times as many callers as can be served, those that are served have time left", () => {

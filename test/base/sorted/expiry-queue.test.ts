@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ExpiryQueue } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 type Operation =
   readonly ["add", number] | readonly ["renew", number, number] | readonly ["end", number] | readonly ["take", number];
 
-test("the earliest expiry and what is taken are those of a plain list, whatever was renewed or ended meanwhile", () => {
+test("the earliest expiry and what is taken are those of a plain list, whatever was renewed or ended meanwhile", async () => {
   const operation: fc.Arbitrary<Operation> = fc.oneof(
     fc.tuple(fc.constant("add" as const), fc.nat(1000)),
     fc.tuple(fc.constant("renew" as const), fc.nat(), fc.nat(1000)),
     fc.tuple(fc.constant("end" as const), fc.nat()),
     fc.tuple(fc.constant("take" as const), fc.nat(300)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 300 }), (operations) => {
       const expiresAt = new Map<number, number>();
       const queue = new ExpiryQueue((session) => expiresAt.get(session) ?? -1);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { cbor, checkInt, checkTuple, decodeCbor, encodeCbor, SizeExceeded } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** Every supported kind of value, in every position. */
 const { value: anyValue } = fc.letrec<{ value: unknown }>((tie) => ({
@@ -54,8 +54,8 @@ function keysOf(value: unknown): unknown {
   return Object.entries(value).map(([key, part]) => [key, keysOf(part)]);
 }
 
-test("every value comes back as structuredClone would copy it, with its keys and entries in their order", () => {
-  fc.assert(
+test("every value comes back as structuredClone would copy it, with its keys and entries in their order", async () => {
+  await fc.assert(
     fc.property(anyValue, (value) => {
       const bytes = encodeCbor(value);
       const decoded = decodeCbor(bytes);
@@ -140,7 +140,7 @@ test("a value that needs more bytes than allowed is refused before they are buil
   assert.equal(encodeCbor("abc", 4).length, 4);
 });
 
-test("hostile bytes are refused as TypeError, and cannot exhaust stack or memory", () => {
+test("hostile bytes are refused as TypeError, and cannot exhaust stack or memory", async () => {
   const refused: readonly (readonly [why: string, bytes: string])[] = [
     ["nothing", ""],
     ["two values", "0000"],
@@ -163,7 +163,7 @@ test("hostile bytes are refused as TypeError, and cannot exhaust stack or memory
   assert.throws(() => decodeCbor(new Uint8Array(1_000_000).fill(0x81)), /more than 64 levels/);
   const longBigint = Buffer.concat([Buffer.from("c25a00100000", "hex"), Buffer.alloc(1 << 20, 1)]);
   assert.throws(() => decodeCbor(longBigint), /a bigint that is too long/);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 16 }), (bytes) => {
       try {
         decodeCbor(bytes);

@@ -1,5 +1,5 @@
 import type { RevisionedOperation, ObservationKind } from "../../../packages/check/src/internal.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** The random choices for one call of a generated run. */
 interface Choice {

@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IS_ABRIDGED } from "../../abridged.ts";
 import { stories } from "./random-stories.ts";
 import { tell } from "./story.ts";
@@ -7,8 +7,8 @@ import { tell } from "./story.ts";
 const MINUTE_MS = 60_000;
 
 test("disks hold what the manual plans, and whatever has filled them, the advice of the status lets writes resume", () =>
-  fc.assert(fc.asyncProperty(stories(3 * MINUTE_MS), tell), {
+  fc.assert(fc.property(stories(3 * MINUTE_MS), tell), {
     numRuns: IS_ABRIDGED ? 4 : 20,
     endOnFailure: true,
-    unbiased: true,
+    plugins: [fc.unbiased()],
   }));

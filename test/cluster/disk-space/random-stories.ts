@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DATA, KIB } from "./application.ts";
 import { BACKUP_ENDS } from "./backups.ts";
 import { REMEDIES } from "./operator.ts";

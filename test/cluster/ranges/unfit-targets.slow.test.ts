@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readClusterView } from "@quorate/cluster";
 import { bytesOf } from "@quorate/placement";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IS_ABRIDGED } from "../../abridged.ts";
 import { collect, names, startRanges } from "./range-cluster.ts";
 
@@ -78,8 +78,8 @@ async function grow(t, seed: number, newNodes): Promise<void> {
 
 test("moves to full or stalled nodes lose no key, and afterwards no node has a quarter more than the mean", (t) =>
   fc.assert(
-    fc.asyncProperty(fc.nat(1_000_000), fc.array(newNode, { minLength: 1, maxLength: 3 }), (seed, newNodes) =>
+    fc.property(fc.nat(1_000_000), fc.array(newNode, { minLength: 1, maxLength: 3 }), (seed, newNodes) =>
       t.test(JSON.stringify({ seed, newNodes }), (each) => grow(each, seed, newNodes)),
     ),
-    { numRuns: IS_ABRIDGED ? 2 : 10, unbiased: true },
+    { numRuns: IS_ABRIDGED ? 2 : 10, plugins: [fc.unbiased()] },
   ));

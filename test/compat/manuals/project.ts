@@ -30,7 +30,9 @@ export class Project {
     this.#bed = new Testbed(scope);
     mkdirSync(this.#pathOf("node_modules"));
     symlinkSync(ROOT, this.#pathOf("node_modules/quorate"));
-    for (const library of ["fast-check", "drizzle-orm", "kysely", "pg"])
+    // The manual of 0.8.0 is written for version 4.
+    symlinkSync(join(ROOT, "node_modules/fast-check-4"), this.#pathOf("node_modules/fast-check"));
+    for (const library of ["drizzle-orm", "kysely", "pg"])
       symlinkSync(join(ROOT, "node_modules", library), this.#pathOf(`node_modules/${library}`));
     const ofClients = programs.filter(({ source }) => !/createNode|processes:|quorate\/paxos/u.test(source));
     this.#modules = Object.assign({}, ...ofClients.map(({ modules }) => modules));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { positionOf } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PositionIndex } from "../../../packages/keyed/src/rooms/position-index.ts";
 
 const INTERRUPTED = new Error("a block is missing");
@@ -19,7 +19,7 @@ const steps = fc.array(
   { maxLength: 80, size: "max" },
 );
 
-test("the index agrees with the keys, however small its window is, and whatever changes during a scan", () => {
+test("the index agrees with the keys, however small its window is, and whatever changes during a scan", async () => {
   const check = (initial: string[], windowKeys: number, program) => {
     const restoreKnobs = lowerKnobs({ "rows.windowKeysMax": windowKeys });
     const keys = new Set(initial);
@@ -51,5 +51,8 @@ test("the index agrees with the keys, however small its window is, and whatever 
       restoreKnobs();
     }
   };
-  fc.assert(fc.property(fc.subarray(KEYS), fc.integer({ min: 1, max: 12 }), steps, check), { seed: 1, numRuns: 300 });
+  await fc.assert(fc.property(fc.subarray(KEYS), fc.integer({ min: 1, max: 12 }), steps, check), {
+    seed: 1,
+    numRuns: 300,
+  });
 });

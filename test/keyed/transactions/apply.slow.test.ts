@@ -4,7 +4,7 @@ import { KEYSPACE_MACHINE, keyspaceCodecs, keyspaceMachine } from "@quorate/kv";
 import { keyed, RANGES_MACHINE } from "@quorate/keyed";
 import { fromReducer } from "@quorate/machine";
 import { spanOfKey, tenantPrefix } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { put, remove } from "../../kv/keyspace/group.ts";
 import { decide, Group, read, reserve, reserveSlice, resolve, sliceOf, write } from "../../machine/keyed-group.ts";
 import { mailer, MailGroup } from "../effects/mail.ts";
@@ -47,9 +47,9 @@ const step = fc.oneof(
   fc.constant((group) => group.restart()),
 );
 
-test("rule 64: apply has the results of a decide without participants, and leaves the same state", () => {
+test("rule 64: apply has the results of a decide without participants, and leaves the same state", async () => {
   const outcomes = new Set();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 30 }), (steps) => {
       const [plain, staged] = [0, 1].map(() => new MailGroup({ machines: [rooms, keyspaceMachine()] }));
       const wakes = [plain, staged].map((group) => group.watch("a"));

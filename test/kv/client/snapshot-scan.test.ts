@@ -6,7 +6,7 @@ import { runInNewContext } from "node:vm";
 import { QuorateError } from "@quorate/base";
 import { kv, type KvEntry, type KvLimits, operation } from "@quorate/kv";
 import type { Caller } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SnapshotScan } from "../../../packages/kv/src/client/snapshot-scan.ts";
 import { LogOfOne } from "../log-of-one.ts";
 
@@ -129,7 +129,7 @@ test("under any writes and a tiny history, a scan yields the entries of the revi
     { descending: fc.boolean(), keysOnly: fc.boolean(), limit: fc.nat(8), after: key },
     { requiredKeys: [] },
   );
-  const property = fc.asyncProperty(scene, choices, async (scene, options) => {
+  const property = fc.property(scene, choices, async (scene, options) => {
     const { client, network, readState } = await startScene(scene);
     const { descending, keysOnly, limit, after } = options;
     const state = await readState();
@@ -147,7 +147,7 @@ test("under any writes and a tiny history, a scan yields the entries of the revi
 });
 
 test("under any writes and a tiny history, a followed map loads at its first attempt, and has the present entries", async () => {
-  const property = fc.asyncProperty(scene, async (scene) => {
+  const property = fc.property(scene, async (scene) => {
     const { client, network, readState } = await startScene(scene);
     const map = await client.follow(RANGE);
     const readsOfLoad = network.reads;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keyspaceCodecs, keyspaceMachine, type KeyspaceShape, parseRoutingKey, prefixSpan } from "@quorate/kv";
 import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { ALL_KEYS, hasKey, tenantPrefix } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MoreBytesNeeded } from "../../../packages/kv/src/machine/bytes.ts";
 import { bytes, imageBytes } from "../log-of-one.ts";
 import { Group, put, remove } from "./group.ts";
@@ -166,7 +166,7 @@ test("the codec refuses what needs a single log or a session", () => {
     assert.throws(() => keyspaceCodecs.query.decode(keyspaceCodecs.query.encode(query as never)), /keyspaces have no/);
 });
 
-test("the span of a prefix is well-formed, and has exactly the keys that begin with the prefix", () => {
+test("the span of a prefix is well-formed, and has exactly the keys that begin with the prefix", async () => {
   const unit = fc.constantFrom(
     "\0",
     "a",
@@ -183,7 +183,7 @@ test("the span of a prefix is well-formed, and has exactly the keys that begin w
     assert.doesNotMatch(prefixSpan(prefix).end, /\p{Cs}/u);
     assert.equal(hasKey(prefixSpan(prefix), other), other.startsWith(prefix));
   });
-  fc.assert(property, { numRuns: 3000, seed: 1 });
+  await fc.assert(property, { numRuns: 3000, seed: 1 });
 });
 
 test("a routing key needs the position of its tenant", () => {

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toBounds, isInBounds, findPrefixEnd } from "../../../packages/kv/src/machine/range.ts";
 import { LogOfOne } from "../log-of-one.ts";
 
 const text = fc.string({ unit: fc.constantFrom("a", "b", "\ud7ff", "\uffff", "\u{10ffff}"), maxLength: 4 });
 
-test("the bounds of a prefix hold exactly the keys that begin with it", () => {
-  fc.assert(
+test("the bounds of a prefix hold exactly the keys that begin with it", async () => {
+  await fc.assert(
     fc.property(text, text, (prefix, key) => {
       assert.equal(isInBounds(toBounds({ kind: "prefix", from: prefix, end: "" }), key), key.startsWith(prefix));
     }),

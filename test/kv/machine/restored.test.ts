@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytes, imageBytes, LogOfOne } from "../log-of-one.ts";
 
 const kind = fc.constant;
@@ -38,9 +38,9 @@ function take(log: LogOfOne, steps): void {
   }
 }
 
-test("a machine restored from an image goes on as the one it was taken from, to the byte", () => {
+test("a machine restored from an image goes on as the one it was taken from, to the byte", async () => {
   const steps = fc.array(step, { maxLength: 40, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, steps, fc.integer({ min: 1, max: 50 }), (before, after, chunkBytes) => {
       const log = new LogOfOne({ historyRevisionsMax: 10, compactionRevisionsMax: 2, historyBytesMax: 3000 });
       take(log, before);

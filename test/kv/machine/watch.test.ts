@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Watcher } from "@quorate/machine";
 import type { KvShape } from "@quorate/kv";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytes, LogOfOne } from "../log-of-one.ts";
 
 type Event = KvShape["event"];
@@ -189,12 +189,12 @@ test("a failover that has lost entries wakes all watchers, and ends them with co
   for (const watcher of watchers) assert.deepEqual(drain(watcher), [{ kind: "compacted", revision: 50 }]);
 });
 
-test("a change wakes exactly the watches whose range has its key", () => {
+test("a change wakes exactly the watches whose range has its key", async () => {
   const text = fc.string({ unit: fc.constantFrom("a", "b", "c", "\uffff"), maxLength: 3 });
   const range = fc.record({ kind: fc.constantFrom("key", "prefix", "span"), from: text, end: text });
   const has = ({ kind, from, end }, key) =>
     kind === "key" ? key === from : kind === "prefix" ? key.startsWith(from) : from <= key && (end === "" || key < end);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(range), text.filter(Boolean), (ranges, key) => {
       const [log, woken] = [new LogOfOne(), new Set()];
       for (const each of ranges) watch(log, { range: each, afterRevision: 1, flags: 0 }, () => woken.add(each));

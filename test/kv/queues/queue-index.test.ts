@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { dueDateIn, dueMark, JobKeys } from "@quorate/kv";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytes, LogOfOne } from "../log-of-one.ts";
 
 const keys = new JobKeys("mails");
@@ -29,9 +29,9 @@ function listAll(log: LogOfOne, list: "free" | "marks", limit: number): string[]
   return listed;
 }
 
-test("the index lists what a search of the queue would find, whatever changes while it is built", (t) => {
+test("the index lists what a search of the queue would find, whatever changes while it is built", async (t) => {
   t.after(lowerKnobs({ "queues.keysPerSlice": 1, "queues.keptKeysMin": 2 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { size: "medium" }), (steps) => {
       const log = new LogOfOne();
       for (const each of steps) {

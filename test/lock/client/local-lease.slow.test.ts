@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type HeldLock, lock } from "@quorate/lock";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
 import { TestClock } from "../../test-clock.ts";
 import { assertCoverage } from "../../seeded-random.ts";
@@ -115,7 +115,7 @@ const step = fc.record({
 test("a holder never believes in its lock after the log gave it to another, whatever happens to its clocks", async () => {
   let stillHeld = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(
         fc.oneof(
           events(["awake", "busy", "renew", "renew"], 300),
@@ -143,7 +143,7 @@ test("a holder never believes in its lock after the log gave it to another, what
 
 test("clock steps and a busy machine never cost a lock whose session is renewed in time", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.oneof(events(["busy", "awake"], 200), step), { maxLength: 20 }), async (history) => {
+    fc.property(fc.array(fc.oneof(events(["busy", "awake"], 200), step), { maxLength: 20 }), async (history) => {
       const world = new World();
       await world.start();
       for (const { kind, ms } of history) {

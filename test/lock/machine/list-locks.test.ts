@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { listLocks } from "../../../packages/lock/src/machine/describe.ts";
 
-test("a page has the lowest names after its start, in whatever order the locks were taken", () => {
+test("a page has the lowest names after its start, in whatever order the locks were taken", async () => {
   const name = fc.string({ unit: fc.constantFrom("a", "b", "é", "\u{10000}", "\uffff"), maxLength: 4 });
   const names = fc.uniqueArray(name, { maxLength: 80, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(names, fc.constantFrom("", "a"), name, fc.integer({ min: 1, max: 6 }), (all, prefix, after, limit) => {
       const table = { locks: new Map(all.map((each) => [each, undefined])) };
       const { locks, more } = listLocks(table as never, prefix, after, limit);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DescribedClaim, LockShape, Want } from "@quorate/lock";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
 import { assertCoverage } from "../../seeded-random.ts";
 
@@ -241,9 +241,9 @@ function compare(log: LogOfOne, plain: PlainLocks): void {
   }
 }
 
-test("the machine does what a plain list of claims, searched from the front, would do", () => {
+test("the machine does what a plain list of claims, searched from the front, would do", async () => {
   const seen = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { minLength: 1, maxLength: 60, size: "max" }), (actions) => {
       const log = new LogOfOne();
       const plain = new PlainLocks();

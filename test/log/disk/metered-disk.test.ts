@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
 import { MeteredDisk } from "../../../packages/log/src/disk/metered-disk.ts";
 import { Turns } from "../turns.ts";
@@ -25,8 +25,8 @@ const steps = fc.record({
   bytes: fc.nat(6_000),
 });
 
-test("a node's own files never change its capacity, also if operations fail or are in progress", () => {
-  fc.assert(
+test("a node's own files never change its capacity, also if operations fail or are in progress", async () => {
+  await fc.assert(
     fc.property(fc.array(steps), (program) => {
       const turns = new Turns();
       const memory = new MemoryDisk({ runLater: turns.later, bytesMax: CAPACITY + FOREIGN_BYTES });

@@ -5,7 +5,7 @@ import { keyspaceMachine } from "@quorate/kv";
 import { keyed } from "@quorate/keyed";
 import { type Composite, fromReducer, UnreadableRows } from "@quorate/machine";
 import { KEYSPACE_MACHINE, POSITIONS, spanOfKey, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Audit } from "../../../packages/log/src/replica/audit/audit.ts";
 import { put, remove } from "../../kv/keyspace/group.ts";
 import { decide, reserve, resolve, sliceOf, write } from "../../machine/keyed-group.ts";
@@ -297,8 +297,8 @@ const operations = fc.oneof(
   operation(3, "cold", fc.constantFrom("checkpoint", "detach", "evict", "restart", "load", "compare")),
 );
 
-test("a cold replica has the results, images and audit digests of a whole one, and foresees all reads of its steps", () => {
-  fc.assert(
+test("a cold replica has the results, images and audit digests of a whole one, and foresees all reads of its steps", async () => {
+  await fc.assert(
     fc.property(fc.array(operations, { maxLength: 80, size: "max" }), (all) => {
       const pair = new Pair(all.length);
       for (const [name, ...parameters] of all) pair[name](...parameters);

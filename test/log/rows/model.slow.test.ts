@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DueKeys, lowerKnobs } from "@quorate/base";
 import { countRow, encodeRowKey, noRows } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Folder } from "../store/folder.ts";
 import { ALL_ROWS, isInSpan, Tables, type TextRow, textRows, TINY_KNOBS } from "./tables.ts";
 
@@ -175,9 +175,9 @@ const operations = fc.oneof(
   operation(1, "freeze"),
 );
 
-test("tables agree with plain maps, wherever their rows are, and whatever becomes of their checkpoints", (t) => {
+test("tables agree with plain maps, wherever their rows are, and whatever becomes of their checkpoints", async (t) => {
   t.after(lowerKnobs(TINY_KNOBS));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operations, { maxLength: 150, size: "max" }), (all) => {
       const model = new Model(all.length);
       for (const [name, ...parameters] of all) model[name](...parameters);

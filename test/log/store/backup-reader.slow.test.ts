@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readSnapshotFile } from "../../../packages/log/src/store/snapshot-file.ts";
 import { decodeHeader, snapshotPath } from "../../../packages/log/src/format/snapshot-format.ts";
 import { Tables } from "../rows/tables.ts";
@@ -30,10 +30,10 @@ function download({ snapshots, turns }: Folder, partBytes: number, from = 0): Bu
   return Buffer.concat(parts);
 }
 
-test("a backup is a file of format 1 with the whole state, wherever its download begins", () => {
+test("a backup is a file of format 1 with the whole state, wherever its download begins", async () => {
   const sizes = fc.array(fc.oneof(fc.nat(3), fc.nat(70_000)), { maxLength: 8 });
   const checkpoints = fc.array(sizes, { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(checkpoints, fc.integer({ min: 500, max: 99_000 }), fc.nat(), (saved, partBytes, at) => {
       const folder = save(saved);
       const file = download(folder, partBytes);

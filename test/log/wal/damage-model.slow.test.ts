@@ -1,7 +1,7 @@
 /** Random logs of many groups, most of them idle at any time, lose random sectors and blocks. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LOSE_ALL } from "../../../packages/log/src/disk/memory-disk.ts";
 import { accepted, FORMED, type Process, promised, SMALL, startOnSlowDisk } from "./logs.ts";
 
@@ -126,17 +126,17 @@ const commands = fc.tuple(
   fc.nat(1_000),
 );
 
-test("whatever part of a shared log is lost, no group forgets a promise or a vote without knowing it", () => {
+test("whatever part of a shared log is lost, no group forgets a promise or a vote without knowing it", async () => {
   const programs = fc.array(commands, { maxLength: 120, size: "max" });
   const property = fc.property(fc.constantFrom(2, 5, 24), programs, (groupCount, program) => {
     const model = new Model(groupCount, program[0]?.[1] ?? 0);
     for (const [name, one, other] of program) model[name](one, other);
     model.restart();
   });
-  fc.assert(property, {
+  await fc.assert(property, {
     numRuns: RUNS,
     seed: 1,
-    unbiased: true,
+    plugins: [fc.unbiased()],
     endOnFailure: process.env["SCHEDULES_FAST"] === "1",
   });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Entry } from "@quorate/paxos";
 import { accepted, FORMED, type Process, promised, SMALL, startOnSlowDisk } from "./logs.ts";
 
@@ -159,8 +159,8 @@ class Run {
   }
 }
 
-test("appending, reading, trimming, idling, closing and losing power leave what a plain list would hold, on any disk", () => {
-  fc.assert(
+test("appending, reading, trimming, idling, closing and losing power leave what a plain list would hold, on any disk", async () => {
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60, size: "max" }), fc.nat(1_000_000), (actions, diskSeed) => {
       const run = new Run(diskSeed);
       for (const one of actions) {
@@ -170,6 +170,10 @@ test("appending, reading, trimming, idling, closing and losing power leave what 
       compare(run.models, run.log, false);
       run.reopen();
     }),
-    { numRuns: Number(process.env["MODEL_RUNS"] ?? 40), seed: 7, includeErrorInReport: true },
+    {
+      numRuns: Number(process.env["MODEL_RUNS"] ?? 40),
+      seed: 7,
+      plugins: [fc.defaultReporter({ includeErrorInReport: true })],
+    },
   );
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { segmentKey, CONTENT_BYTES } from "../../../packages/log/src/wal/format.ts";
 import { SegmentContent, stampSectors, createUnusedSectors } from "../../../packages/log/src/wal/sector-stamp.ts";
 
@@ -15,8 +15,8 @@ function states(segment: SegmentContent): string[] {
   );
 }
 
-test("content comes back as it was stamped, wherever in the segment it stands", () => {
-  fc.assert(
+test("content comes back as it was stamped, wherever in the segment it stands", async () => {
+  await fc.assert(
     fc.property(fc.nat(5), fc.nat(40_000), fc.integer({ min: 1, max: 2 ** 32 - 1 }), (sectors, first, number) => {
       const key = segmentKey("test", number);
       const content = CONTENT.slice(0, Math.min(3, sectors) * CONTENT_BYTES);
@@ -69,8 +69,8 @@ test("what was written elsewhere and landed here is unexpected: at another place
   }
 });
 
-test("a stamp of which up to three bytes are damaged is known by the others, and is told", () => {
-  fc.assert(
+test("a stamp of which up to three bytes are damaged is known by the others, and is told", async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(KEY, BEFORE),
       fc.uniqueArray(fc.nat(7), { minLength: 1, maxLength: 3 }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
 import { asReadOnly } from "../../../packages/log/src/disk/read-only.ts";
 import { segmentPath } from "../../../packages/log/src/wal/format.ts";
@@ -62,7 +62,7 @@ function createLog(...lengths) {
   return log;
 }
 
-test("power cuts that destroy the block being written cost no acknowledged vote, and never look like damage", () => {
+test("power cuts that destroy the block being written cost no acknowledged vote, and never look like damage", async () => {
   const write = fc.record({ group: fc.integer({ min: 1, max: 2 }), length: fc.constantFrom(10, 3500, 5000, 10_000) });
   const life = fc.record({
     writes: fc.array(write, { maxLength: 6 }),
@@ -97,7 +97,7 @@ test("power cuts that destroy the block being written cost no acknowledged vote,
       for (const [group, told] of acknowledged) assert.ok(slotsOf(log, group).includes(told), `slot ${told} is lost`);
     }
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });
 
 test("the first write of a log may be torn too", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { segmentKey, CONTENT_BYTES } from "../../../packages/log/src/wal/format.ts";
 import { type RecordToWrite, prepareRecord, type StoredRecord } from "../../../packages/log/src/wal/record-codec.ts";
 import { SegmentContent } from "../../../packages/log/src/wal/sector-stamp.ts";
@@ -20,13 +20,13 @@ function toWrite(record: StoredRecord): RecordToWrite {
   return prepareRecord(1, record, false, SUMMARY);
 }
 
-test("what was laid out is read back from the sectors, each stamped, record by record, also from a buffer that was used before", () => {
+test("what was laid out is read back from the sectors, each stamped, record by record, also from a buffer that was used before", async () => {
   const buffer = new UnitBuffer((bytes) => new Uint8Array(bytes));
   const lengths = fc.array(fc.oneof(fc.nat(80), fc.nat(3_000), fc.constantFrom(503, 504, 505, 70_000)), {
     minLength: 1,
     maxLength: 12,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(lengths, fc.nat(40), (given, sector) => {
       const from = (1 + sector) * CONTENT_BYTES;
       buffer.begin(KEY, from, 1 << 24);

@@ -9,7 +9,7 @@ import {
   noteActivation,
   peekBatchLogTimeMs,
 } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const natural = fc.oneof(fc.nat(300), fc.maxSafeNat());
 const commands: fc.Arbitrary<BatchCommand[]> = fc.array(
@@ -37,8 +37,8 @@ function sealed(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-test("a batch decodes to what was encoded, numbers up to 2^53 − 1 included", () => {
-  fc.assert(
+test("a batch decodes to what was encoded, numbers up to 2^53 − 1 included", async () => {
+  await fc.assert(
     fc.property(stamp, commands, (logTimeMs, given) => {
       const bytes = encodeBatch(logTimeMs, given);
       const batch = decodeBatch(bytes);
@@ -96,8 +96,8 @@ test("commands of a batch that came in a Buffer are plain bytes", () => {
   assert.equal(decodeBatch(Buffer.from(bytes)).commands[0]!.command.constructor, Uint8Array);
 });
 
-test("any changed byte, and any cut, is found", () => {
-  fc.assert(
+test("any changed byte, and any cut, is found", async () => {
+  await fc.assert(
     fc.property(commands, fc.nat(), fc.integer({ min: 1, max: 255 }), (given, place, change) => {
       const bytes = encodeBatch(77, given);
       const damaged = bytes.slice();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { readWholeImage, recordImage, recordRestore } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { collectGarbage } from "../../collect-garbage.ts";
 import { imageBytes } from "../log-of-machines.ts";
 
@@ -24,8 +24,8 @@ function restoreOf(whole: Uint8Array, cut: number): Uint8Array[] {
   return restore.end();
 }
 
-test("records come back whole, however the image is cut on either way, and keep nothing of the chunks", () => {
-  fc.assert(
+test("records come back whole, however the image is cut on either way, and keep nothing of the chunks", async () => {
+  await fc.assert(
     fc.property(records, fc.integer({ min: 1, max: 70 }), fc.integer({ min: 1, max: 70 }), (given, bytesMax, cut) => {
       const whole = imageBytes(recordImage(given.values()), bytesMax);
       assert.deepEqual(restoreOf(whole, cut), given);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { fromReducer, refusalTextOf, refusalTextOfError, refuse, refusedError } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OneReducer } from "../one-reducer.ts";
 
 function textOf(reason, refusal) {
@@ -15,7 +15,7 @@ function textOf(reason, refusal) {
 
 const errorOf = (text) => refusedError(text, "The call", "not-applied", {});
 
-test("any reason arrives as text, with exactly the code and data that were given", () => {
+test("any reason arrives as text, with exactly the code and data that were given", async () => {
   const forged = textOf("", { code: "PAID" });
   const reasons = fc
     .array(fc.constantFrom("a", "\uFFFE", "😀", forged, "x".repeat(490)))
@@ -23,7 +23,7 @@ test("any reason arrives as text, with exactly the code and data that were given
   const refusals = fc.option(fc.record({ code: fc.constant("A.b-1"), data: fc.bigInt({ min: 1n << 64n }) }), {
     nil: undefined,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(reasons, refusals, (reason, refusal) => {
       const text = textOf(reason, refusal && { ...refusal });
       const error = errorOf(text);

@@ -4,7 +4,7 @@ import { compileFunction } from "node:vm";
 import { decodeWithMaps, encodeWithMaps, lowerKnobs } from "@quorate/base";
 import { fromReducer, PersistentMap, readWholeImage } from "@quorate/machine";
 import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { KINDS, OneReducer } from "../one-reducer.ts";
 
 const head = { name: "m", version: 1 };
@@ -42,10 +42,10 @@ const shelves = fromReducer({
 });
 
 for (const [kind, setup] of KINDS) {
-  test(`${kind}: a machine with maps gives equal results and bytes, with and without restores`, (t) => {
+  test(`${kind}: a machine with maps gives equal results and bytes, with and without restores`, async (t) => {
     t.after(lowerKnobs({ "maps.pageBytes": 100 }));
     const command = fc.tuple(fc.constantFrom(...VERBS), fc.nat(4), fc.nat(5).map(numbers));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command, { minLength: 5 }), (commands) => {
         const steady = new OneReducer(shelves, setup);
         const restarted = new OneReducer(shelves, { ...setup, restarts: true });

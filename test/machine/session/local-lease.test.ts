@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLOCK_LAG_MS_MAX } from "@quorate/base";
 import { LocalLease, localLeaseMs } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 test("without drift the local lease lasts the whole lifetime, less what the lease clock may have missed", () => {
   assert.equal(localLeaseMs(5000, 0), 5000 - CLOCK_LAG_MS_MAX);
@@ -12,10 +12,10 @@ test("the default allows for two clocks that drift by 2 % each", () => {
   assert.equal(localLeaseMs(10_200), 9_800 - CLOCK_LAG_MS_MAX);
 });
 
-test("the local lease has ended before the log may expire the session, whatever both clocks do within the bound", () => {
+test("the local lease has ended before the log may expire the session, whatever both clocks do within the bound", async () => {
   const drift = fc.double({ min: 0, max: 0.2, noNaN: true });
   const skew = fc.double({ min: -1, max: 1, noNaN: true });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 1e6 }),
       fc.nat(1e4),

@@ -9,7 +9,7 @@ import {
   sessionResults,
   type Settlement,
 } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { imageBytes, LogOfMachines, notes, restored } from "../log-of-machines.ts";
 import { assertCoverage } from "../../seeded-random.ts";
 
@@ -276,9 +276,9 @@ function compareRun(operations: readonly Operation[], seen: Set<string>): void {
   assert.equal(new Set(effects).size, effects.length, "no request took effect twice");
 }
 
-test("sessions do what the model says: exactly once, settled once, released, expired, limited, and restored in the middle", () => {
+test("sessions do what the model says: exactly once, settled once, released, expired, limited, and restored in the middle", async () => {
   const seen = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { minLength: 1, maxLength: 120, size: "max" }), (operations) => {
       compareRun(operations, seen);
     }),

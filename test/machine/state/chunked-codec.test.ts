@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeCbor, hasBytes, hasChunks, levelsOf, lowerKnobs, weightOf } from "@quorate/base";
 import {
   ContainerBuilder,
@@ -56,7 +56,7 @@ function containersOf(size) {
   return { list, set: new Set(list), object: Object.fromEntries(entries), map: new Map(entries) };
 }
 
-test("a lazy state has the facts and bytes of the plain one, before and after its chunks are decoded", (t) => {
+test("a lazy state has the facts and bytes of the plain one, before and after its chunks are decoded", async (t) => {
   t.after(lowerKnobs({ "rooms.chunkEntriesMax": 2, "rooms.eagerBytesMax": 0 }));
   let lazyCount = 0;
   const property = fc.property(container, (state) => {
@@ -67,7 +67,7 @@ test("a lazy state has the facts and bytes of the plain one, before and after it
     assert.deepEqual(encodeCbor(expand(lazy)), bytes);
     assert.deepEqual(bytesOf(lazy), bytes);
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
   assertCoverage(lazyCount > 100, `only ${lazyCount} values were decoded lazily`);
 });
 

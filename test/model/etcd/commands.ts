@@ -1,5 +1,5 @@
 /** What etcd's clients do. `{ back }` stands for the revision of that many changes ago, `{ recent }` for a lease. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { COMPARED_FIELDS } from "./plain-etcd.ts";
 
 /** Some are prefixes of others, one has two bytes of UTF-8, and two are not UTF-8. */

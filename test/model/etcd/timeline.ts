@@ -1,6 +1,6 @@
 /** The keys at each revision, as a watch of all keys has reported them. The model must explain each of its changes. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Run } from "../harness/run.ts";
 import { absent, isIn, type Keys, select } from "./plain-etcd.ts";
 import type { Call, Wire } from "./wire.ts";

@@ -1,5 +1,5 @@
 /** What happens to the rows and the files of the groups. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NAMES } from "./rows.ts";
 
 const store = fc.constantFrom("kv", "keyspace", "keyspace", "rooms", "rooms");

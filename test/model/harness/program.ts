@@ -1,5 +1,5 @@
 /** The random programs of a model test: its commands, faults between them, and the limits of the cluster. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DATA_LIMITS } from "../../../sim/src/facts/data-limits.ts";
 import { ALL_LOW_VALUES } from "../../../sim/src/facts/low-limits.ts";
 

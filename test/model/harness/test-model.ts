@@ -16,7 +16,8 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
+import { checkProperty } from "../../runner/check-property.ts";
 import { ROOT, testFilesNamed } from "../../runner/find.ts";
 import { randomOfSeed } from "../../seeded-random.ts";
 import { Conditions } from "./conditions.ts";
@@ -114,7 +115,7 @@ class Trial {
   /** @param shrinkMs - a failure must be reported before the time limit of its process. */
   check(seed: number, numRuns: number, shrinkMs: number, path = ""): Promise<fc.RunDetails<[Program]>> {
     let shrinksUntilMs = Infinity;
-    const property = fc.asyncProperty(this.#programs, async (program) => {
+    const property = fc.property(this.#programs, async (program) => {
       if (performance.now() > shrinksUntilMs) return;
       await this.#judge(program).catch((error: unknown) => {
         const isSkipped = fc.PreconditionFailure.isFailure(error);
@@ -123,7 +124,7 @@ class Trial {
       });
     });
     // Biased arrays are mostly short, and a short program is mostly the start of its cluster.
-    return fc.check(property, { seed, numRuns, unbiased: true, endOnFailure: shrinkMs === 0, path });
+    return checkProperty(property, { seed, numRuns, plugins: [fc.unbiased()], endOnFailure: shrinkMs === 0, path });
   }
 
   /** Runs the one program of this seed, and throws its failure without shrinking it. */

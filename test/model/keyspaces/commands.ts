@@ -1,5 +1,5 @@
 /** What the callers of keyspaces do. The first argument of most commands is the name of a space. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FAULTS } from "../harness/program.ts";
 import { churn, compared, few, flag, key, KEYS, named, operator, paging, range } from "../kv/commands.ts";
 import { readerMs, some, text, watching } from "../kv/commands.ts";

@@ -1,5 +1,5 @@
 /** What the callers of the key-value store do. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** Some are prefixes of others. UTF-8 would order the last two the other way round. */
 export const KEYS = ["a", "a/", "a/1", "a/2", "a0", "b", "b/1", "😀", "\uffff"];

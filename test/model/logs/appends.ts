@@ -1,7 +1,7 @@
 /** Appends that give up, are too large for one batch, or lose their replies. */
 import assert from "node:assert/strict";
 import { APPENDED_ENTRIES_MAX } from "@quorate/kv";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { logWaitsOut } from "../../../packages/sdk/src/logs/failures.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { amid, type Race } from "../races/amid.ts";

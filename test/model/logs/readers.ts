@@ -1,7 +1,7 @@
 /** Reads, trims and follows the known log amid races, and lets the plain log judge. */
 import assert from "node:assert/strict";
 import type { LogEntry } from "@quorate/sdk";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Caller, Run } from "../harness/run.ts";
 import { amid, amidBackground, type Race } from "../races/amid.ts";
 import type { KnownLog } from "./known-log.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { encodeCbor } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import _ from "lodash";
 
 export const initial = () => ({

@@ -1,7 +1,7 @@
 /** The application of the model of queues, and what its callers do. */
 import { queue, room } from "@quorate/app";
 import { refuse } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 
 /** Workers use `q.queue` for the first, and `jobQueue` for the second. One name is the start of the other. */

@@ -1,6 +1,6 @@
 /** Stops a client at a drawn request, while something else happens. */
 import { machineNameOf, SESSION_MACHINE } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Packet, VirtualClient } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 

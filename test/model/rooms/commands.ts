@@ -1,5 +1,5 @@
 /** What the callers of rooms do. A room is drawn as a number, which stands for one of `Kind.rooms`. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** A timer or job with this delay is never due in a run. */
 export const NEVER_MS = 1e9;

@@ -1,5 +1,5 @@
 /** States with containers around the size of a chunk, and random changes of them. The same code runs on plain objects. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { methods, runMethod } from "../methods/edits.ts";
 
 const KINDS = ["list", "object", "map", "set"] as const;

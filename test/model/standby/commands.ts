@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Commands } from "../harness/program.ts";
 
 export type Site = "east" | "west";

@@ -1,6 +1,6 @@
 /** The tables of the model, and what their callers do. */
 import { typed } from "@quorate/app";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import { FAULTS } from "../harness/program.ts";
 import { tableAllowingList } from "../../app/unnamed-indexes.ts";

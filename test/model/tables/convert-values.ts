@@ -1,7 +1,7 @@
 /** An old server, whose schema converts prices and drops what it does not know, changes the record of a new one. */
 import assert from "node:assert/strict";
 import { table } from "@quorate/app";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import type { Caller } from "../harness/run.ts";
 

@@ -1,7 +1,7 @@
 /** `nextNumber` in a tenant whose keys are numbers already, as after an import. */
 import assert from "node:assert/strict";
 import { table, typed } from "@quorate/app";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Caller } from "../harness/run.ts";
 import { collect } from "./perform.ts";
 

@@ -2,7 +2,7 @@
  * What the callers of transactions do. A part is `[target, method, ...arguments]`, and its target is a room
  * (`MACHINE/KEY`) or a keyspace (`NAME/TENANT`).
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TOO_LATE_MS } from "../../../sim/src/world/step-traps.ts";
 import { FAULTS } from "../harness/program.ts";
 import { few, flag, named, operator, some } from "../kv/commands.ts";

@@ -1,7 +1,7 @@
 import type { ClientFrame, ServerFrame } from "@quorate/client";
 import { type PeerMessage, RULING_STATES } from "@quorate/log";
 import type { Entry, Sender } from "@quorate/paxos";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 function record<T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {
   return fc.record<T>(model, { noNullPrototype: true }) as fc.Arbitrary<T>;

@@ -11,7 +11,7 @@ import {
   encodeServerFrames,
   encodeServerHello,
 } from "@quorate/net/codec";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { clientFrames, serverFrames } from "./arbitraries.ts";
 
 function refused(run: () => unknown): void {
@@ -23,8 +23,8 @@ function refused(run: () => unknown): void {
 }
 
 for (const [kind, arbitrary] of Object.entries(clientFrames)) {
-  test(`frames of kind ${kind} from a client come out as they went in`, () => {
-    fc.assert(
+  test(`frames of kind ${kind} from a client come out as they went in`, async () => {
+    await fc.assert(
       fc.property(fc.array(arbitrary, { maxLength: 4 }), (frames) =>
         assert.deepEqual(decodeClientFrames(encodeClientFrames(frames)), frames),
       ),
@@ -34,8 +34,8 @@ for (const [kind, arbitrary] of Object.entries(clientFrames)) {
 }
 
 for (const [kind, arbitrary] of Object.entries(serverFrames)) {
-  test(`frames of kind ${kind} to a client come out as they went in`, () => {
-    fc.assert(
+  test(`frames of kind ${kind} to a client come out as they went in`, async () => {
+    await fc.assert(
       fc.property(fc.array(arbitrary, { maxLength: 4 }), (frames) =>
         assert.deepEqual(decodeServerFrames(encodeServerFrames(frames)), frames),
       ),
@@ -44,10 +44,10 @@ for (const [kind, arbitrary] of Object.entries(serverFrames)) {
   });
 }
 
-test("hostile bytes, cut and changed messages are refused or make sense, and never do anything else", () => {
+test("hostile bytes, cut and changed messages are refused or make sense, and never do anything else", async () => {
   const anyClient = fc.oneof(...Object.values(clientFrames));
   const anyServer = fc.oneof(...Object.values(serverFrames));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       refused(() => decodeClientFrames(bytes));
       refused(() => decodeServerFrames(bytes));
@@ -55,7 +55,7 @@ test("hostile bytes, cut and changed messages are refused or make sense, and nev
       refused(() => decodeServerHello(bytes));
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyClient, anyServer, fc.nat(), fc.integer({ min: 1, max: 255 }), (client, server, at, change) => {
       for (const bytes of [encodeClientFrames([client]), encodeServerFrames([server])]) {
         const cut = bytes.subarray(0, at % bytes.length);

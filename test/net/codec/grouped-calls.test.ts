@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeTuple } from "@quorate/base";
 import { decodeClientFrames, encodeClientFrames } from "@quorate/net/codec";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeFrame } from "../../../packages/net/src/codec/check.ts";
 import { GROUPED_CALLS_MAX } from "../../../packages/net/src/codec/grouped-calls.ts";
 import { ClientTag } from "../../../packages/net/src/codec/tags.ts";
@@ -41,9 +41,9 @@ test("consecutive calls travel as one item, and a lone call as before", () => {
   assert.deepEqual(decodeClientFrames(message), frames);
 });
 
-test("each call keeps its fields and its place, whatever its neighbours are", () => {
+test("each call keeps its fields and its place, whatever its neighbours are", async () => {
   const fields = fc.oneof(fc.constant({}), fc.constantFrom(...DIFFERENCES));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fields, { maxLength: 8 }), (all) => {
       const frames = all.map((each, index) => call(index + 1, each));
       assert.deepEqual(decodeClientFrames(encodeClientFrames(frames, true)), frames);

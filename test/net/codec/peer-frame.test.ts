@@ -10,7 +10,7 @@ import {
   encodeSender,
   joinItems,
 } from "@quorate/net/codec";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { peerMessages, senders } from "./arbitraries.ts";
 
 const anyMessage = fc.oneof(...Object.values(peerMessages));
@@ -25,8 +25,8 @@ function refused(run: () => unknown): void {
 }
 
 for (const [kind, arbitrary] of Object.entries(peerMessages)) {
-  test(`a message of kind ${kind} comes out of its frame as it went in`, () => {
-    fc.assert(
+  test(`a message of kind ${kind} comes out of its frame as it went in`, async () => {
+    await fc.assert(
       fc.property(senders, fc.nat(), arbitrary, (from, group, message) => {
         const frame = joinItems([encodeSender(group, from), encodePeerMessage(message)]);
         assert.deepEqual(decodePeerFrame(frame, from.node), [{ from, group, message }]);
@@ -36,8 +36,8 @@ for (const [kind, arbitrary] of Object.entries(peerMessages)) {
   });
 }
 
-test("a frame of many messages keeps their order, groups and senders", () => {
-  fc.assert(
+test("a frame of many messages keeps their order, groups and senders", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(senders, fc.nat(), anyMessage), { maxLength: 30 }), (tuples) => {
       const said = tuples.map(([from, group, message]) => ({ from, group, message }));
       const parts = said.flatMap(({ from, group, message }) => [encodeSender(group, from), encodePeerMessage(message)]);
@@ -54,8 +54,8 @@ test("the head of a frame is right for any number of items", () => {
   }
 });
 
-test("a frame that was cut anywhere is refused", () => {
-  fc.assert(
+test("a frame that was cut anywhere is refused", async () => {
+  await fc.assert(
     fc.property(
       senders,
       anyMessage,
@@ -68,9 +68,9 @@ test("a frame that was cut anywhere is refused", () => {
   );
 });
 
-test("hostile bytes and changed frames are refused or make sense, and never do anything else", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => refused(() => decodePeerFrame(bytes, 0))));
-  fc.assert(
+test("hostile bytes and changed frames are refused or make sense, and never do anything else", async () => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => refused(() => decodePeerFrame(bytes, 0))));
+  await fc.assert(
     fc.property(senders, anyMessage, fc.nat(), fc.integer({ min: 1, max: 255 }), (from, message, at, change) => {
       const frame = joinItems([encodeSender(1, from), encodePeerMessage(message)]);
       const position = at % frame.length;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assertCoverage } from "../../seeded-random.ts";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ballotOf, type Quorum, quorumOf, SynodAcceptor, SynodProposer } from "@quorate/paxos";
 import { incarnationOf, majorityOf } from "../nodes.ts";
 
@@ -76,7 +76,7 @@ test("one voter answering twice is one voter, and another disk of it is none", (
   assert.equal(one.accepted(2, incarnationOf(2), one.ballot), true);
 });
 
-test("a value once chosen is the only one ever asked for, whoever proposes, in whatever order messages arrive", () => {
+test("a value once chosen is the only one ever asked for, whoever proposes, in whatever order messages arrive", async () => {
   let contended = 0;
   let changedHands = 0;
   const step = fc.record({
@@ -84,7 +84,7 @@ test("a value once chosen is the only one ever asked for, whoever proposes, in w
     proposer: fc.nat({ max: 4 }),
     acceptor: fc.nat({ max: 2 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 40, maxLength: 160, size: "max" }), (steps) => {
       const acceptors = [1, 2, 3].map(() => new SynodAcceptor<string>());
       const proposers = [0, 1, 2, 3, 4].map((index) => proposer(index + 1, (index % 3) + 1, `value ${index}`));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { dueDateIn, dueMark, JobKeys } from "@quorate/kv";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EarlyMarks } from "../../../packages/sdk/src/recipes/early-marks.ts";
 import { JobIndex } from "../../../packages/sdk/src/recipes/job-index.ts";
 
@@ -34,8 +34,8 @@ function createStore() {
   return { entries, undelivered, apply, isFree };
 }
 
-test("however reads and changes interleave, the candidates become the free jobs, oldest first", () => {
-  fc.assert(
+test("however reads and changes interleave, the candidates become the free jobs, oldest first", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { size: "medium" }), (steps) => {
       const [index, store, answers] = [new JobIndex(keys), createStore(), []];
       const ask = (): void => {
@@ -63,7 +63,7 @@ test("however reads and changes interleave, the candidates become the free jobs,
 test("a worker that keeps only two marks knows no later first date than the queue has", async (t) => {
   t.after(lowerKnobs({ "queues.marksMax": 2 }));
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { size: "medium" }), async (steps) => {
+    fc.property(fc.array(step, { size: "medium" }), async (steps) => {
       const [marks, store] = [new EarlyMarks(), createStore()];
       const stored = () =>
         [...store.entries.values()]

@@ -11,7 +11,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { promisify, types } from "node:util";
 import { readRepro, simulate, writeFailure } from "@quorate/sim";
 import { fromReducer } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const ONE_RUN = { faults: [], seeds: 1, seconds: 1, settleSeconds: 0, print() {} };
 const runAlone = (client, options = {}) => simulate({ ...ONE_RUN, nodes: 1, clients: [client], ...options });

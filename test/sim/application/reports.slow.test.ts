@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runInThisContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compare, operation } from "quorate";
 import { simulate } from "quorate/sim";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PostgresDecoder } from "../../../sim/src/application/databases/postgres/decoder.ts";
 import { encodeStartup } from "../../../sim/src/application/databases/postgres/messages.ts";
 import { topicOf } from "../../../sim/src/application/databases/postgres/show.ts";
@@ -78,12 +78,12 @@ for (const { name, Decoder, requests, replies, told: expected, piece } of PROTOC
     }
   });
 
-  test(`the decoder of ${name} accepts any bytes, and tells them without control characters`, () => {
+  test(`the decoder of ${name} accepts any bytes, and tells them without control characters`, async () => {
     const writes = fc.array(
       fc.tuple(fc.boolean(), fc.oneof({ arbitrary: piece, weight: 9 }, fc.uint8Array({ minLength: 1 }))),
       { size: "medium" },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(writes, (all) => {
         const { decoder, told } = follow(Decoder);
         decoder.pushRequest(requests);

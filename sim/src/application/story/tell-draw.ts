@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Draw } from "../../clients/draws.ts";
 import { findCallSite } from "../platform/call-site.ts";
 import { abridge } from "./show-value.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeCbor } from "@quorate/base";
 import { withInputFile } from "@quorate/io";
 import { csvLine } from "@quorate/io/csv";
@@ -67,7 +67,7 @@ const row = fc.record(
 );
 
 test("records keep their values in JSON and in CSV, and no cell begins a formula", async () => {
-  const property = fc.asyncProperty(fc.array(row, { minLength: 1, maxLength: 3 }), text, async (rows, name) => {
+  const property = fc.property(fc.array(row, { minLength: 1, maxLength: 3 }), text, async (rows, name) => {
     const records = rows.map((each) => ({ [name]: "x", ...each }));
     assert.deepEqual(await read(records.map(showRecord).join("\n"), { isJson: true }), records);
     const csv = toCsv(records);
@@ -327,7 +327,7 @@ test("text as PostgreSQL writes it is kept, or the refusal names the option that
   const unit = fc.oneof(piece, fc.constantFrom("\r", "\r\n", "\n\uFEFF"));
   const value = fc.option(fc.string({ unit, maxLength: 3 }), { nil: undefined });
   const copy = (cell) => (cell !== undefined && /^$|[",\r\n]/u.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);
-  const property = fc.asyncProperty(value, value, fc.boolean(), async (a, b, keepWhitespace) => {
+  const property = fc.property(value, value, fc.boolean(), async (a, b, keepWhitespace) => {
     const hints = { given: types({ a: "text", b: "text" }), keepWhitespace };
     const result = await read(`id,a,b\n${[1, copy(a), copy(b)].join()}\n`, hints).catch((error) => error);
     if (result instanceof Error && !keepWhitespace) assert.match(result.message, /--keep-whitespace/);
@@ -344,20 +344,16 @@ test("a numeral that is accepted can be printed again from its value", async () 
       return prefix + String(digits + 1n).slice(0, length + 1) + (fraction === "" ? "" : `.${fraction}1`);
     });
   const outcomes = new Set();
-  const property = fc.asyncProperty(
-    numeral,
-    fc.constantFrom({}, STORED_NUMBERS, { isJson: true }),
-    async (cell, hints) => {
-      const content = hints.isJson ? `\n{"a":${cell}}` : `id,a\n1,${cell}`;
-      const result = await read(content, hints).then(
-        ([{ a }]) => a,
-        (error) => error,
-      );
-      outcomes.add(result instanceof Error ? "refused" : typeof result);
-      if (result instanceof Error) assert.match(result.message, /line 2/);
-      else if (String(result) !== cell) assert.equal(result.toFixed(cell.split(".")[1]?.length), cell);
-    },
-  );
+  const property = fc.property(numeral, fc.constantFrom({}, STORED_NUMBERS, { isJson: true }), async (cell, hints) => {
+    const content = hints.isJson ? `\n{"a":${cell}}` : `id,a\n1,${cell}`;
+    const result = await read(content, hints).then(
+      ([{ a }]) => a,
+      (error) => error,
+    );
+    outcomes.add(result instanceof Error ? "refused" : typeof result);
+    if (result instanceof Error) assert.match(result.message, /line 2/);
+    else if (String(result) !== cell) assert.equal(result.toFixed(cell.split(".")[1]?.length), cell);
+  });
   await fc.assert(property, { seed: 1, numRuns: 400 });
   const expected = ["refused", "string", "number"];
   assert.deepEqual(

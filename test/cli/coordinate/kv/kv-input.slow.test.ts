@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { createNode, freePorts, type EmbeddedNode } from "quorate";
 
@@ -61,7 +61,7 @@ test("export and import round-trip any keys and values", async () => {
   );
   const text = fc.string({ unit: fc.oneof(awkward, fc.string({ unit: "binary", minLength: 1, maxLength: 1 })) });
   const entry = fc.tuple(text, fc.oneof(text, fc.uint8Array()), fc.constantFrom(0, 3_600_000));
-  const property = fc.asyncProperty(fc.array(entry, { minLength: 1, maxLength: 100, size: "max" }), async (entries) => {
+  const property = fc.property(fc.array(entry, { minLength: 1, maxLength: 100, size: "max" }), async (entries) => {
     await Promise.all(entries.map(([key, value, ttlMs]) => node.kv.put(`any/${key}`, value, { ttlMs })));
     const [expected, file] = [await stored("any/"), newFile()];
     assert.equal(await exportTo(file, "any/"), expected.length);

@@ -1,7 +1,7 @@
 /** The table of rule 65. Sizes are in MiB: a segment has 16, and the margin of one group 3. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { balance, type SpaceAccount } from "../../../../packages/log/src/host/upkeep/space-account.ts";
 import { reaches } from "../../../../packages/log/src/shortage.ts";
 

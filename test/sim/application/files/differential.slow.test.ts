@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { simulate } from "quorate/sim";
 import { IS_ABRIDGED } from "../../../abridged.ts";
 import { avoidNativeCopy, createFiles, describeTree, programs, runProgram } from "./programs.ts";
@@ -67,6 +67,6 @@ for (const { where, isShared, numRuns } of [
       for (const [index, outcome] of expected.entries()) assert.deepEqual(outcomes[index], outcome);
       assert.deepEqual(describeTree(".."), isShared ? expected.at(-1) : before, "the real files");
     }
-    await fc.assert(fc.asyncProperty(programs, compare), { numRuns, examples: [[RARE]] });
+    await fc.assert(fc.property(programs, compare), { numRuns, examples: [[RARE]] });
   });
 }

@@ -9,7 +9,7 @@ import { dirname } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_NOFOLLOW, O_RDWR, O_TRUNC, O_WRONLY, COPYFILE_EXCL, X_OK } = fs.constants;
 /** Stands for a closed descriptor, whose own number the test runner may have reused. */

@@ -72,7 +72,7 @@ test("time and chance are simulated while a module loads, also if a run is the f
 
 test("an error names its line, and a value from the module's own fast-check shrinks", async (t) => {
   const worker = writeProject(t, {
-    "worker.ts": `import fc from "fast-check";\n\n\nexport default ({ draw }: any) => {
+    "worker.ts": `import * as fc from "fast-check";\n\n\nexport default ({ draw }: any) => {
       const value = draw(fc.integer({ min: 10, max: 1_000_000 }));
       throw new Error("drew " + value);
     };`,
