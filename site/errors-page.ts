@@ -21,11 +21,12 @@ const REASON_MEANINGS: { readonly [R in Reason]: string } = {
   "lock-unanswered": "The cluster is unreachable, has no leader, or is too slow. The lock may be free.",
   "lock-held-too-long": "The holder has not released the lock within `holdMsMax`.",
   "lock-revoked":
-    "Somebody has [revoked the lock](locks.md#inspect-and-revoke-locks), so another holder may follow soon. A restore revokes all leases.",
+    "Somebody has [revoked the lock](locks.md#inspect-and-revoke-locks), so another holder may follow soon.",
   "lock-not-confirmed": "The cluster has not confirmed the lock in time: it is unreachable, or the holder was paused.",
   "lock-session-ended": "The holder's session has ended, and its locks with it.",
   "lock-client-closing": "The holder's own client is closing.",
-  "lease-ended": "The [lease](../guide/leases.md) has expired, or somebody has released it.",
+  "lease-ended":
+    "The [lease](../guide/leases.md) has expired or was released, or a restore or a failover with a loss has ended it.",
   "record-exists": "`insert` found that a record with this key already exists.",
   "record-missing": "`update` found no record with this key.",
   "not-unique": "Another record of the tenant has the same values in a unique index.",

@@ -44,6 +44,7 @@ export class LogOfOne {
     return {
       resultBytesMax: 4 << 20,
       holdsLock: () => false,
+      position: this,
       sessionLives: (session) => this.liveSessions.has(session),
     };
   }

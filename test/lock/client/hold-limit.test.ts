@@ -120,3 +120,19 @@ test("0 and Infinity set no limit, and a holdMsMax that is no duration is refuse
   for (const holdMsMax of [-1, NaN, "5s"])
     await assert.rejects(locks.acquire("a", { holdMsMax }), { code: "BAD_OPTION", message: /holdMsMax/u });
 });
+
+test("a waiter that is blocked past its grant loses it in time, and then acquires again", async () => {
+  const { log, clock, caller, locks, rival } = createScene();
+  const first = await rival.acquire("a");
+  const acquiring = locks.acquire("a", { ...LIMITS, delayMs: 0, timeoutMs: 0 });
+  await clock.pass(1_000);
+  caller.heldBack.add("collect");
+  await first.release();
+  await settled();
+  log.advanceTo(LIMITS.holdMsMax + 1_000);
+  const second = await rival.tryAcquire("a");
+  caller.letGo();
+  await settled();
+  await second.release();
+  assert.ok((await acquiring).token > second.token);
+});

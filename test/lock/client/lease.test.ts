@@ -167,3 +167,68 @@ test("bad terms and ids are refused, and nothing is claimed", async () => {
     await assert.rejects(ann.release(wrong), { code: "BAD_OPTION", message: /not the id of a lease/ });
   await assert.rejects(ann.lease("b", REPEATABLE), { code: "REFUSED", reason: "key-reused" });
 });
+
+test("a grant just before the waiter's deadline becomes its lease, although collect ends after it", async () => {
+  const { clock, callers, ann, ben } = createScene();
+  const held = await ben.acquire("a");
+  const waiting = ann.lease("a", { ...REPEATABLE, timeoutMs: 1_000 });
+  await clock.pass(700);
+  callers[0].heldBack.add("collect");
+  await held.release();
+  await clock.pass(400);
+  callers[0].letGo();
+  assert.equal(await ben.validate("a", (await waiting).token), true);
+});
+
+test("if neither the reply nor the release gets through, the outcome is unknown", async () => {
+  const { clock, callers, ann } = createScene();
+  loseReply(callers[0], "acquire");
+  callers[0].heldBack.add("release-lease");
+  const failing = assert.rejects(ann.lease("a", TERMS), { outcome: "unknown", message: /may exist/ });
+  await clock.pass(2_000);
+  await failing;
+});
+
+test("after lost entries, a lease is over, and its lock stays closed for its longest time to live", async () => {
+  const { log, ann, ben } = createScene();
+  const { id, token } = await ann.lease("a", TERMS);
+  await ann.extend(id, { ttlMs: 60_000 });
+  log.advanceTo(50_000);
+  assert.equal(log.machine.findLongestLeaseMs(), 60_000);
+  log.machine.entriesLost(log.now(0), 0);
+  assert.deepEqual([await ann.validate("a", token), await ann.release(id)], [false, false]);
+  log.advanceTo(110_499);
+  assert.equal(await ben.tryAcquire("a"), null);
+  log.advanceTo(110_500);
+  assert.notEqual(await ben.tryAcquire("a"), null);
+});
+
+test("a lease survives a snapshot, but after a restore no old token is valid or granted", async () => {
+  const { log, callers, ann, ben } = createScene();
+  const { id, token } = await ann.lease("a", TERMS);
+  const held = await ben.acquire("b");
+  callers[0].heldBack.add("collect");
+  void ann.lease("b", { ...REPEATABLE, timeoutMs: 0 });
+  await settled();
+  await held.release();
+  log.machine = log.restored();
+  log.machine.noteRestored(log.revision);
+  assert.equal((await ben.extend(id)).token, token);
+  log.machine = log.restored();
+  log.machine.noteRestored((log.revision += 1e9));
+  assert.deepEqual(
+    [await ben.validate("a", token), await ben.release(id), await ben.tryAcquire("a")],
+    [false, false, null],
+  );
+  await assert.rejects(ben.lease("b", { ...REPEATABLE, ifAvailable: true }), { reason: "lock-busy" });
+});
+
+test("leases leave half of all locks to sessions", async () => {
+  const { ann, ben } = createScene();
+  const namesOf = (lease: number) => Array.from({ length: 16 }, (_, index) => `${lease}/${index}`);
+  const leases = await Promise.all(Array.from({ length: 50_000 / 16 }, (_, lease) => ann.lease(namesOf(lease), TERMS)));
+  await assert.rejects(ann.lease("a", TERMS), { code: "OVERLOADED", message: /50000 locks/ });
+  await ben.acquire("b");
+  await ann.release(leases[0].id);
+  await ann.lease("a", TERMS);
+});

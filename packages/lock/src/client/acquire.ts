@@ -3,7 +3,8 @@
  *
  * 1. The command `acquire` creates a claim, which the log grants or queues.
  * 2. The reply to a patient claim may report a later grant. Any other queued claim is watched until an event does. Just before its deadline, it leaves the queue.
- * 3. The grant is confirmed through the log only if too little of its lease is left, or to start the deadline of `holdMsMax`.
+ * 3. The grant is confirmed through the log only if too little of its lease is left, or of the time that `holdMsMax` allows.
+ * 4. If that deadline has ended the claim before the client could use it, the client begins again.
  *
  * Invariants:
  * - A lease counts from the sending of a request that precedes any revocation in the log, never from an event.
@@ -42,27 +43,30 @@ export async function acquireClaim(requested: Acquisition): Promise<HeldLock | n
   const cancellation = new Cancellation(acquisition);
   const diagnosis = new WaitDiagnosis(acquisition);
   try {
-    let created: CreatedClaim | null;
-    try {
-      created = await createClaim(acquisition, diagnosis, cancellation);
-    } catch (error) {
-      if (acquisition.deadline === undefined || !mayLackDeadlines(error)) throw error;
-      acquisition = { ...acquisition, deadline: undefined };
-      created = await createClaim(acquisition, diagnosis, cancellation);
+    for (;;) {
+      let created: CreatedClaim | null;
+      try {
+        created = await createClaim(acquisition, diagnosis, cancellation);
+      } catch (error) {
+        if (acquisition.deadline === undefined || !mayLackDeadlines(error)) throw error;
+        acquisition = { ...acquisition, deadline: undefined };
+        continue;
+      }
+      if (created === null) {
+        if (acquisition.ifBusy === "throw") throw await diagnosis.createError("at once (ifAvailable)");
+        return null;
+      }
+      const { confirmer, result, sentAt, isPatient } = created;
+      if (result.kind !== "claim") throw unexpectedAnswerError("acquire", result.kind);
+      const { status } = result;
+      confirmer.dequeuer.noteReply(sentAt.nowMs, isPatient ? "upper-bound" : "exact");
+      const grant = status.state === "held" ? createGrant(confirmer.lease, status.token, sentAt) : null;
+      if (grant === null) diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
+      if (grant !== null && findShortLease(acquisition, confirmer, grant, USEFUL_SHARE) === null)
+        return holdClaim(acquisition, confirmer, grant);
+      const held = await waitUntilHeld(acquisition, created, grant, cancellation);
+      if (held !== "expired") return held;
     }
-    if (created === null) {
-      if (acquisition.ifBusy === "throw") throw await diagnosis.createError("at once (ifAvailable)");
-      return null;
-    }
-    const { confirmer, result, sentAt, isPatient } = created;
-    if (result.kind !== "claim") throw unexpectedAnswerError("acquire", result.kind);
-    const { status } = result;
-    confirmer.dequeuer.noteReply(sentAt.nowMs, isPatient ? "upper-bound" : "exact");
-    const grant = status.state === "held" ? createGrant(confirmer.lease, status.token, sentAt) : null;
-    if (grant === null) diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
-    if (grant !== null && findShortLease(acquisition, confirmer, grant, USEFUL_SHARE) === null)
-      return holdClaim(acquisition, confirmer, grant);
-    return await waitUntilHeld(acquisition, created, grant, cancellation);
   } catch (error) {
     // Even if the log has applied the command, its claim has ended with the session.
     if (error instanceof QuorateError && error.code === "SESSION_ENDED" && error.outcome === "unknown")
@@ -100,13 +104,13 @@ function createGrant({ lastRenewal }: SessionLease, token: number, askedAt: Leas
   return { token, sentAt: isLater ? lastRenewal.sent : askedAt };
 }
 
-/** Waits until the claim holds its locks, with a useful lease. Cancels the claim on an error. */
+/** Waits until the claim holds its locks, with a useful lease, or its deadline has ended it. Cancels the claim on an error. */
 async function waitUntilHeld(
   acquisition: Acquisition,
   created: CreatedClaim,
   firstGrant: Grant | null,
   { signal, deadlineMs }: Cancellation,
-): Promise<HeldLock> {
+): Promise<HeldLock | "expired"> {
   const { confirmer } = created;
   const { lease } = confirmer;
   const stopController = new AbortController();
@@ -114,11 +118,9 @@ async function waitUntilHeld(
   const stopSignal = stopController.signal;
   const { claim, timeoutMs } = acquisition;
   const waiter = firstGrant === null && timeoutMs > 0 ? confirmer.dequeuer.add(claim, deadlineMs, timeoutMs) : null;
-  const waitForGrant = (): Promise<Grant> =>
-    watchClaim(acquisition, created, waiter, stopSignal, (token) =>
-      token === null || acquisition.deadline !== undefined
-        ? askForGrant(acquisition, confirmer, stopSignal)
-        : createGrant(lease, token, created.sentAt),
+  const waitForGrant = (): Promise<Grant | "expired"> =>
+    watchClaim<Grant | "expired">(acquisition, created, waiter, stopSignal, (token) =>
+      token === null ? askForGrant(acquisition, confirmer, stopSignal) : createGrant(lease, token, created.sentAt),
     );
   try {
     let grant = firstGrant ?? (await waitForGrant());
@@ -126,6 +128,7 @@ async function waitUntilHeld(
     // then have granted the lock to another session.
     for (let refreshes = 0; ; refreshes++) {
       stopSignal.throwIfAborted();
+      if (grant === "expired") return grant;
       const short = findShortLease(acquisition, confirmer, grant, refreshes < REFRESHES_MAX ? USEFUL_SHARE : 0);
       if (short === null) return holdClaim(acquisition, confirmer, grant);
       if (short === "session") await confirmer.waitForRenewal(stopSignal);
@@ -175,11 +178,12 @@ async function askForGrant(
   acquisition: Acquisition,
   confirmer: ClaimConfirmer,
   signal: AbortSignal,
-): Promise<Grant | null> {
+): Promise<Grant | "expired" | null> {
   const { status, sentAt } = await fetchStatus(acquisition, confirmer, signal);
   const { state, token } = status;
   if (state === "held") return { token, sentAt };
   if (state === "queued" || state === "delayed") return null;
+  if (state === "none" && acquisition.deadline !== undefined) return "expired";
   throw takenError(joinNames(acquisition), token);
 }
 
@@ -193,7 +197,7 @@ async function fetchStatus(
     const { statuses, sent } = await confirmer.fetchStatuses([acquisition.claim], { timeoutMs: 0, signal });
     return { status: statuses[0]!, sentAt: sent };
   }
-  const { result, sentAt } = await collectGrant(acquisition, confirmer, signal);
+  const { result, sentAt } = await collectGrant(acquisition, confirmer, { timeoutMs: 0, signal });
   if (result.kind !== "claim") throw unexpectedAnswerError("collect", result.kind);
   return { status: result.status, sentAt };
 }

@@ -6,6 +6,7 @@ import { type LeaseTime, QuorateError } from "@quorate/base";
 import {
   addressOf,
   type Caller,
+  type CallOptions,
   IS_PATIENT,
   lineageOf,
   type PatientCallOptions,
@@ -123,8 +124,8 @@ async function sendAcquire(
   const command = encodeCommand({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value, deadline });
   // The client sheds only calls whose deadline it knows.
   const timeoutMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs - clock.nowMs()));
-  // A reply that reported a later grant would suggest that the deadline has started.
-  const isPatient = wait && deadline === undefined && (timeoutMs === 0 || timeoutMs >= PATIENT_MS_MIN);
+  // The grant of a lease must be collected anyway.
+  const isPatient = wait && !deadline?.secret && (timeoutMs === 0 || timeoutMs >= PATIENT_MS_MIN);
   const options: PatientCallOptions = { timeoutMs, signal, [IS_PATIENT]: isPatient };
   const reply = await caller.call(deadline === undefined ? LOCK_MACHINE : DEADLINE_ADDRESS, command, options);
   return { result: decodeResult(reply.bytes), logTimeMs: reply.logTimeMs, isPatient };
@@ -150,8 +151,8 @@ export async function withdrawClaim(acquisition: Acquisition, acquireError: unkn
     if (acquisition.releaseLease !== undefined) await acquisition.releaseLease();
     else getConfirmer(await caller.session({ timeoutMs: 0 })).withdraw(claim);
   } catch (error) {
-    // The session ends with the client, and the claim with the session.
-    if (error instanceof QuorateError && error.code === "CLOSED") return;
+    // No further attempt could succeed. A claim ends with its session, and a lease at its deadline.
+    if (error instanceof QuorateError && (error.code === "CLOSED" || error.code === "DENIED")) return;
     clock.after(RETRY_MS, () => void withdrawClaim(acquisition, acquireError));
   }
 }
@@ -215,13 +216,10 @@ async function reportDelay(
 export async function collectGrant(
   { caller, claim }: Acquisition,
   { lease }: ClaimConfirmer,
-  signal: AbortSignal,
+  options: CallOptions,
 ): Promise<{ readonly result: ClaimResult; readonly sentAt: LeaseTime }> {
   const sentAt = lease.clock.read();
-  const reply = await caller.call(DEADLINE_ADDRESS, encodeCommand({ kind: "collect", claim }), {
-    timeoutMs: 0,
-    signal,
-  });
+  const reply = await caller.call(DEADLINE_ADDRESS, encodeCommand({ kind: "collect", claim }), options);
   const result = decodeResult(reply.bytes);
   if (result.kind !== "claim" && result.kind !== "lease") throw unexpectedAnswerError("collect", result.kind);
   return { result, sentAt };

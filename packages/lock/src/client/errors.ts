@@ -23,10 +23,10 @@ const REFUSALS: { readonly [R in LockRefusal]: readonly [code: Code, words: stri
     "OVERLOADED",
     `its session has ${CLAIMS_PER_SESSION_MAX} claims, which is the limit. Release some.`,
   ],
-  "leases-max": ["OVERLOADED", `there are ${LEASES_MAX} leases, which is the limit. Release some.`],
+  "leases-max": ["OVERLOADED", `leases hold or wait for ${LEASES_MAX} locks, which is the limit. Release some.`],
   "secret-in-use": [
     "REFUSED",
-    `an earlier request with this requestId had other locks, another mode or another ttlMs. ${REASONS["key-reused"].words}.`,
+    `an earlier request with this requestId had other locks, or another mode, ttlMs or delayMs. ${REASONS["key-reused"].words}.`,
   ],
 };
 

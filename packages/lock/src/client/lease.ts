@@ -10,7 +10,7 @@
  * - If the caller gets no lease, and nobody else knows the secret, the claim leaves the log.
  * - With a `requestId`, a repetition of the request may be using the lease. So this client never releases it by itself.
  */
-import { forwardAbort, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
+import { type Clock, forwardAbort, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
 import { type Caller, type CallOptions, LocalLease, localLeaseMs } from "@quorate/machine";
 
 import type { Deadline } from "../machine/claim.ts";
@@ -32,6 +32,8 @@ import { WaitDiagnosis } from "./wait-diagnosis.ts";
 
 /** A new lease is extended at most this often, if half of its time has passed before the reply arrives (lock rule 3). */
 const REFRESHES_MAX = 2;
+/** A call may exceed its time limit by this much for a `collect` in flight, and again for the release of a lease that it gives up. */
+const GRACE_MS = 1_000;
 
 type LeaseResult = Extract<LockResult, { kind: "lease" }>;
 
@@ -62,8 +64,10 @@ export class Leases {
     const calledMs = this.#clock.read().nowMs;
     const { deadline, wants, isRepeatable } = requested;
     const anyClaim = { sequence: 0, secret: deadline.secret, locks: wants.map(({ lock }) => lock) };
-    const releaseLease = (): Promise<boolean> => this.release(anyClaim, { timeoutMs: 0 });
-    const acquisition = isRepeatable ? requested : { ...requested, releaseLease };
+    let onReleased = (): void => undefined;
+    const released = new Promise<void>((resolve) => (onReleased = resolve));
+    const releaseLease = (): Promise<void> => this.release(anyClaim, { timeoutMs: 0 }).then(onReleased);
+    const acquisition: LeaseAcquisition = isRepeatable ? requested : { ...requested, releaseLease };
     const cancellation = new Cancellation(acquisition);
     const diagnosis = new WaitDiagnosis(acquisition);
     let created: CreatedClaim | null = null;
@@ -84,10 +88,11 @@ export class Leases {
     } catch (cause) {
       if (created !== null) void withdrawClaim(acquisition, null);
       const error = await cancellation.errorToThrow(cause, diagnosis);
-      const mayExist =
-        cause instanceof QuorateError &&
-        (cause.outcome === "unknown" || (report !== null && cause.code !== "LOCK_LOST"));
-      throw isRepeatable && mayExist && error instanceof QuorateError ? unsettledError(acquisition, error) : error;
+      if (!(cause instanceof QuorateError && error instanceof QuorateError)) throw error;
+      const mayExist = cause.outcome === "unknown" || (report !== null && cause.code !== "LOCK_LOST");
+      // The program may close its client as soon as it has the error, which would stop the release.
+      if (!mayExist || (!isRepeatable && (await resolvesInTime(released, acquisition.clock)))) throw error;
+      throw unsettledError(acquisition, error);
     } finally {
       diagnosis.end();
       cancellation.end();
@@ -147,8 +152,11 @@ async function waitForLease(
   const stopForwarding = forwardAbort([signal, confirmer.lease.ended], stop);
   const waiter = timeoutMs > 0 ? confirmer.dequeuer.add(claim, deadlineMs, timeoutMs) : null;
   const collectLease = async (): Promise<Report | null> => {
-    // The lease would outlive the session, so only the caller's limits end the wait for this reply.
-    const { result, sentAt } = await collectGrant(acquisition, confirmer, signal);
+    // In a long queue, each grant comes just before its waiter's deadline (lock rule 4). None of them would be used without the grace.
+    const limitMs =
+      deadlineMs === Infinity ? 0 : Math.max(0, Math.ceil(deadlineMs - acquisition.clock.nowMs())) + GRACE_MS;
+    const options = { timeoutMs: limitMs, ...(acquisition.signal === undefined ? {} : { signal: acquisition.signal }) };
+    const { result, sentAt } = await collectGrant(acquisition, confirmer, options);
     if (result.kind === "lease") return { result, sentAt };
     const { state, token } = result.status;
     if (state === "queued" || state === "delayed") return null;
@@ -167,8 +175,18 @@ async function waitForLease(
   }
 }
 
-function unsettledError(acquisition: Acquisition, error: QuorateError): QuorateError {
+function resolvesInTime(promise: Promise<void>, clock: Clock): Promise<boolean> {
+  return new Promise((resolve) => {
+    const cancelTimer = clock.after(GRACE_MS, () => resolve(false));
+    void promise.then(cancelTimer).then(() => resolve(true));
+  });
+}
+
+function unsettledError(acquisition: LeaseAcquisition, error: QuorateError): QuorateError {
   const lock = joinNames(acquisition);
-  const message = `Acquiring ${lock}: the wait ended before the cluster had answered, so the lease may exist. Repeat the request with the same requestId.`;
+  const advice = acquisition.isRepeatable
+    ? "Repeat the request with the same requestId."
+    : "This client keeps trying to release it, and otherwise it expires. Pass a requestId to be able to repeat such a request.";
+  const message = `Acquiring ${lock}: the wait ended before the cluster had answered, so the lease may exist. ${advice}`;
   return new QuorateError(error.code, "unknown", message, { lock }, null, error);
 }

@@ -26,8 +26,8 @@ export interface AcquireOptions extends CallOptions {
   readonly delayMs?: number;
   /**
    * The longest time to hold the lock, in milliseconds from when the caller gets it. The lock is then lost: its signal
-   * aborts, `assertHeld` throws, and the next waiter gets it after `delayMs`. If the holder is blocked or dead, the
-   * cluster ends the lock about half a second later. The default is 0, which means no limit.
+   * aborts, `assertHeld` throws, and the next waiter gets it after `delayMs` and at most about half a second,
+   * even if the holder is blocked or dead. The default is 0, which means no limit.
    */
   readonly holdMsMax?: number;
   /**

@@ -47,6 +47,7 @@ export class WaitDiagnosis {
     const { clock, timeoutMs } = this.#claim;
     this.#busy = { session, atMs: clock.nowMs(), logTimeMs };
     if (this.#deadlineMs === Infinity) return;
+    this.#cancel?.();
     const readAtMs = this.#deadlineMs - Math.min(LEAD_MS, timeoutMs / 2);
     this.#cancel = clock.after(Math.max(0, readAtMs - clock.nowMs()), () => void (this.#reading = this.#read(session)));
   }

@@ -17,6 +17,8 @@ export class ClaimTable {
    */
   readonly locks: Map<string, LockQueue> = new Map();
   readonly endTimes: ClaimEndTimes = new ClaimEndTimes();
+  /** The sum of the names of all claims that are or will be leases. */
+  leasedNameCount = 0;
   /** Null unless a node reports metrics of these claims. */
   counter: LockCounter | null = null;
   /**
@@ -43,11 +45,6 @@ export class ClaimTable {
     return sequence === undefined ? null : this.getClaim(sequence);
   }
 
-  /** Includes the claims that will become leases. */
-  countLeases(): number {
-    return this.#bySecret.size;
-  }
-
   getClaim(sequence: number): Claim {
     const claim = this.claims.get(sequence);
     if (claim === undefined) throw new Error(`a queue names claim ${sequence}, which is not in the table`);
@@ -61,9 +58,9 @@ export class ClaimTable {
     return sequences.map((sequence) => this.getClaim(sequence));
   }
 
-  /** Returns the leases that are held or revoked, in log order. */
-  listLeases(): readonly Claim[] {
-    return [...this.claims.values()].filter((claim) => isLease(claim) && claim.state !== "lost");
+  /** Returns the claims that are or will be leases, and are not lost, in log order. */
+  listWithSecret(): readonly Claim[] {
+    return [...this.#bySecret.values()].sort((a, b) => a - b).map((sequence) => this.getClaim(sequence));
   }
 
   countClaims(session: number): number {
@@ -98,7 +95,7 @@ export class ClaimTable {
     if (claim.state === "lost") {
       for (const want of claim.wants) this.locks.get(want.lock)!.loseHolder(claim, want);
       this.#forgetOwner(claim);
-    } else if (claim.session !== before.session || claim.id !== before.id) {
+    } else if (claim.session !== before.session || claim.id !== before.id || claim.deadline !== before.deadline) {
       this.#forgetOwner(before);
       this.#noteOwner(claim);
       this.#onChanged(before);
@@ -130,7 +127,10 @@ export class ClaimTable {
   }
 
   #noteOwner(claim: Claim): void {
-    if (claim.deadline?.secret) this.#bySecret.set(claim.deadline.secret, claim.sequence);
+    if (claim.deadline?.secret) {
+      this.#bySecret.set(claim.deadline.secret, claim.sequence);
+      this.leasedNameCount += claim.wants.length;
+    }
     if (isLease(claim)) return;
     const ids = this.#bySession.get(claim.session);
     if (ids === undefined) this.#bySession.set(claim.session, new Map([[claim.id, claim.sequence]]));
@@ -138,7 +138,10 @@ export class ClaimTable {
   }
 
   #forgetOwner(claim: Claim): void {
-    if (claim.deadline?.secret) this.#bySecret.delete(claim.deadline.secret);
+    if (claim.deadline?.secret) {
+      this.#bySecret.delete(claim.deadline.secret);
+      this.leasedNameCount -= claim.wants.length;
+    }
     const ids = this.#bySession.get(claim.session);
     ids?.delete(claim.id);
     if (ids?.size === 0) this.#bySession.delete(claim.session);

@@ -54,7 +54,7 @@ export interface Claim {
   /**
    * Time to live of the owner's session, in milliseconds. The owner may rely on a confirmation by
    * the log for at most this time. The log no longer confirms a revoked claim, so the claim ends at
-   * most `sessionTtlMs` after its revocation.
+   * most `sessionTtlMs` after its revocation. For a lease, this is the longest time to live that it has been given.
    */
   readonly sessionTtlMs: number;
   /** Data that the owner publishes, for instance to the observers of an election. */
@@ -73,7 +73,7 @@ export interface Claim {
 
 /** The terms of a claim that ends by itself (lock rule 7). */
 export interface Deadline {
-  /** For how long the claim is held, in milliseconds of log time from when its owner collects the grant. */
+  /** For how long the claim is held, in milliseconds of log time from its grant, or from when its owner collects that. */
   readonly ttlMs: number;
   /**
    * 32 hexadecimal digits that the requester has drawn. With them, the claim leaves its session when it is collected, and is

@@ -1,14 +1,15 @@
 /**
- * Claims that end by themselves: those with `holdMsMax`, and leases (lock rules 7 to 10).
+ * Claims that end by themselves: those with `holdMsMax`, and leases (lock rules 7 to 11).
  *
  * 1. Such a claim waits in the queues like any other, and belongs to its session.
- * 2. Its owner _collects_ the grant, which starts the deadline. An `acquire` that is granted at once does both.
- * 3. If the claim has a secret, it now leaves the session, and is a lease.
+ * 2. Without a secret, its deadline starts at the grant, and again if its owner _collects_ the grant.
+ * 3. With a secret, it starts only when the owner collects the grant. The claim then leaves the session, and is a lease. An
+ *    `acquire` that is granted at once also collects.
  * 4. At the deadline, the claim is lost, as if its session had expired.
  *
  * Invariants:
- * - A deadline never moves to an earlier time, because a holder may rely on any earlier result.
- * - The deadline of a revoked claim does not move.
+ * - The deadline of a lease never moves to an earlier time, because a holder may rely on any earlier result.
+ * - Nothing postpones the deadline of a revoked claim.
  * - At most one claim that is not lost has a given secret.
  */
 import type { At } from "@quorate/machine";
@@ -24,8 +25,8 @@ const ENDED: LockResult = { kind: "lease", state: "ended", sequence: 0, token: 0
 export function collect(table: ClaimTable, claim: Claim, at: At): LockResult {
   const { deadline, sequence, session, id } = claim;
   if (deadline !== undefined && claim.state === "held") {
-    const owner = deadline.secret === "" ? {} : { session: sequence, id: LEASE_CLAIM };
-    table.replace({ ...extended(claim, deadline.ttlMs, at), ...owner });
+    const owner = deadline.secret === "" ? {} : { session: sequence, id: LEASE_CLAIM, sessionTtlMs: deadline.ttlMs };
+    table.replace(extended(isLease(claim) ? claim : { ...claim, ...owner }, deadline.ttlMs, at));
   }
   const collected = table.getClaim(sequence);
   if (isLease(collected)) return leaseResult(collected, at);
@@ -48,7 +49,28 @@ export function findByKey(table: ClaimTable, { sequence, secret, locks }: LeaseK
 }
 
 function extended(claim: Claim, ttlMs: number, at: At): Claim {
-  return { ...claim, endsAtMs: Math.max(claim.endsAtMs, at.logTimeMs + ttlMs) };
+  const sessionTtlMs = isLease(claim) ? Math.max(claim.sessionTtlMs, ttlMs) : claim.sessionTtlMs;
+  return { ...claim, sessionTtlMs, endsAtMs: Math.max(claim.endsAtMs, at.logTimeMs + ttlMs) };
+}
+
+/** Returns the longest time to live that any lease has been given, or is about to get. */
+export function findLongestLeaseMs(table: ClaimTable): number {
+  return table
+    .listWithSecret()
+    .reduce((longest, claim) => Math.max(longest, isLease(claim) ? claim.sessionTtlMs : claim.deadline!.ttlMs), 0);
+}
+
+/**
+ * Ends all leases, because missing entries may have passed their locks on (lock rule 11). Their holders do not know that, so
+ * the locks stay closed. Claims that were to become leases stay with their old sessions.
+ *
+ * @param findEndMs - returns the latest deadline that a holder may rely on.
+ */
+export function loseLeases(table: ClaimTable, findEndMs: (lease: Claim) => number): void {
+  for (const claim of table.listWithSecret()) {
+    if (isLease(claim)) table.replace({ ...claim, state: "lost", endsAtMs: findEndMs(claim) + claim.delayMs });
+    else table.replace({ ...claim, deadline: undefined });
+  }
 }
 
 function leaseResult({ state, sequence, token, endsAtMs }: Claim, at: At): LockResult {

@@ -36,7 +36,7 @@ export function isPaused({ locksFromMs = 0 }: MachineContext, wants: readonly Wa
  * conflict, they want the same lock, and only one of them is first in its queue.
  *
  * A waiting claim of an ended session is removed and not granted, because nobody would use the
- * lock.
+ * lock. The deadline of `holdMsMax` starts here, and that of a lease only when it is collected.
  */
 export function grantWaiting(table: ClaimTable, locks: readonly string[], context: MachineContext, at: At): void {
   const locksToCheck = [...locks];
@@ -46,7 +46,8 @@ export function grantWaiting(table: ClaimTable, locks: readonly string[], contex
         table.remove(claim);
         table.counter?.countWait(claim, "abandoned", at);
       } else if (isFirstAndFits(table, claim) && !isPaused(context, claim.wants, at)) {
-        table.replace({ ...claim, state: "held", token: at.revision, grantedAtMs: at.logTimeMs });
+        const endsAtMs = claim.deadline?.secret === "" ? at.logTimeMs + claim.deadline.ttlMs : 0;
+        table.replace({ ...claim, state: "held", token: at.revision, grantedAtMs: at.logTimeMs, endsAtMs });
         table.counter?.countWait(claim, "granted", at);
       } else {
         break;

@@ -28,7 +28,7 @@ export const SESSION_TTL_MS_MAX = 3_600_000;
 /** Shortest and longest time to live of a lease, in milliseconds. */
 export const LEASE_TTL_MS_MIN = 100;
 export const LEASE_TTL_MS_MAX = 86_400_000;
-/** Maximum number of leases, including those that wait. No session bounds them, and sessions must still get locks. */
+/** Maximum number of names in all leases, including those that wait. No session bounds them, and sessions must still get locks. */
 export const LEASES_MAX = 50_000;
 /** Maximum size of the value that a claim publishes, in bytes. */
 export const VALUE_BYTES_MAX = 4096;

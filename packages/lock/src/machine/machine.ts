@@ -23,7 +23,7 @@ import {
   resultCodec,
 } from "./command.ts";
 import { LockCounter, type LockCounts } from "./counts.ts";
-import { collect, extendLease, findByKey } from "./deadline.ts";
+import { collect, extendLease, findByKey, findLongestLeaseMs, loseLeases } from "./deadline.ts";
 import { asLost, asRevoked } from "./delay.ts";
 import { describeLock, listLocks } from "./describe.ts";
 import { findLeader } from "./election.ts";
@@ -217,23 +217,18 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     grantWaiting(this.#table, changedLocks, this.#context, at);
   }
 
-  /** The lost entries may have ended any lease, and granted its lock to somebody else (lock rule 11). */
+  /** The lost entries may also have extended a lease. */
   entriesLost(at: At): void {
-    const changedLocks: string[] = [];
-    for (const lease of this.#table.listLeases()) this.#loseClaim(lease, at, changedLocks);
-    grantWaiting(this.#table, changedLocks, this.#context, at);
+    loseLeases(this.#table, ({ sessionTtlMs }) => at.logTimeMs + sessionTtlMs);
   }
 
-  findLongestLeaseMs(logTimeMs: number): number {
-    return this.#table
-      .listLeases()
-      .reduce((longest, { deadline, endsAtMs }) => Math.max(longest, deadline!.ttlMs, endsAtMs - logTimeMs), 0);
+  findLongestLeaseMs(): number {
+    return findLongestLeaseMs(this.#table);
   }
 
-  /** The old cluster may have ended any lease after the backup, so none can be extended (lock rule 11). */
   noteRestored(revision: number): void {
-    if (this.#imageRevision === undefined || this.#imageRevision === revision) return;
-    for (const lease of this.#table.listLeases()) this.#table.replace({ ...lease, state: "revoked" });
+    if (this.#imageRevision !== undefined && this.#imageRevision !== revision)
+      loseLeases(this.#table, ({ endsAtMs }) => endsAtMs);
   }
 
   query(query: LockQuery): LockAnswer {
@@ -259,7 +254,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   }
 
   image(): Image {
-    const revision = this.#table.countLeases() > 0 ? this.#context.position?.revision : undefined;
+    const revision = this.#table.leasedNameCount > 0 ? this.#context.position?.revision : undefined;
     return lockImage({ claims: [...this.#table.claims.values()], audit: [...this.#audit], revision });
   }
 
@@ -318,7 +313,8 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   /** The repeated request for a lease gets the claim of the first one, with its place in the queue (lock rule 10). */
   #repeat(first: Claim, command: Acquire, at: At): LockResult {
     const table = this.#table;
-    if (!hasTermsOf(first, command)) return { kind: "refused", reason: "secret-in-use" };
+    if (!hasTermsOf(first, command) || first.delayMs !== command.delayMs)
+      return { kind: "refused", reason: "secret-in-use" };
     if (!isLease(first)) {
       if (first.state === "queued" && !command.wait) return { kind: "busy", delayedUntilMs: 0 };
       const reason = this.#findSessionRefusal(at);
@@ -353,7 +349,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
 
   #findRefusal({ wants, deadline }: Acquire, at: At): LockRefusal | null {
     const table = this.#table;
-    if (deadline?.secret && table.countLeases() >= LOCK_LIMITS.leases.value) return "leases-max";
+    if (deadline?.secret && table.leasedNameCount + wants.length > LOCK_LIMITS.leases.value) return "leases-max";
     if (at.version >= LIMITS_CLAIMS_SINCE && table.claims.size >= LOCK_LIMITS.claims.value) return "locks-max";
     let lockCount = table.locks.size;
     for (const want of wants) {

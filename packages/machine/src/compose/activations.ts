@@ -57,7 +57,7 @@ function beginTimeline(step: Step, activation: Activation): void {
   if (!isLossy) return;
   // Without its latest results, a session would let a repeated request be applied twice.
   const sessions = [...step.machines.table.living()];
-  const leaseMs = machines.lockKeeper?.findLongestLeaseMs?.(step.position.logTimeMs) ?? 0;
+  const leaseMs = machines.lockKeeper?.findLongestLeaseMs?.() ?? 0;
   const pauseMs = lockPauseMs ?? sessions.reduce((longest, { ttlMs }) => Math.max(longest, ttlMs), leaseMs);
   if (pauseMs > 0) machines.locksFromMs = Math.max(machines.locksFromMs, step.position.logTimeMs + pauseMs);
   for (const { id } of sessions) step.machines.table.end(id);

@@ -145,7 +145,7 @@ export interface MachineContext {
 export interface LockKeeper {
   holdsLock(lock: string, token: number): boolean;
   /** Returns the longest time to live of a grant that belongs to no session. After a loss of entries, locks pause for that long. */
-  findLongestLeaseMs?(logTimeMs: number): number;
+  findLongestLeaseMs?(): number;
   /** Gets the revision with which the log begins after it has read an image. Only the restore of a backup has raised it. */
   noteRestored?(revision: number): void;
 }
