@@ -21,7 +21,11 @@ test("Q1: another worker takes over within the session lifetime, with the state 
 
 test("Q1: an idle owner with a live session keeps its actors, and other workers redirect to it", async (t) => {
   let loads = 0;
-  const { world, startWorker, startCaller } = await setUp(t, { load: () => void loads++ });
+  const { world, startWorker, startCaller } = await setUp(t, {
+    load: () => {
+      loads++;
+    },
+  });
   const keys = ["k", "l", "m", "n", "o", "p"];
   await startWorker("a");
   const early = startCaller();

@@ -229,7 +229,9 @@ export function fakeCluster(nodes: readonly number[] = [1, 2, 3]) {
     client,
     machine: () => catalog,
     lock: { forceRelease: (name) => script.answer({ kind: "forceRelease", name }) },
-    close: async () => void cluster.open--,
+    close: async () => {
+      cluster.open--;
+    },
   } as never;
   const cluster = Object.assign(script, {
     quorate,

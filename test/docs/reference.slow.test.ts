@@ -136,7 +136,9 @@ test("the API omits deprecated exports and hidden members", () => {
 test("each entry point and each main function has an example, which compiles", async () => {
   // Classes, an old name, and what `q.machine`, `q.keyed` and `whileLeader` are made of.
   const others = /^[A-Z]|^(?:saveFolder|machineClient|keyedClient|election)$/u;
-  const main = Object.keys(quorate).filter((name) => typeof quorate[name] === "function" && !others.test(name));
+  const main = Object.entries(quorate)
+    .filter(([name, value]) => typeof value === "function" && !others.test(name))
+    .map(([name]) => name);
   const members = ["q.kv", "q.lock", "q.log", "q.replicate", "q.seed"];
   assert.deepEqual(
     [...main, ...members, "simulate", "machineSuite", "storeSuite"].filter(

@@ -40,7 +40,11 @@ test("two pages follow each other by board, status and date, also after a node i
   const [port, ...ports] = await freePorts(4);
   const url = `http://127.0.0.1:${port}`;
   const cluster = await up(ports, folder.path, ["--app", join(EXAMPLE, "app.ts"), "--origins", url]);
-  await using _ = { [Symbol.asyncDispose]: async () => void (await cluster.stop()) };
+  await using _ = {
+    [Symbol.asyncDispose]: async () => {
+      await cluster.stop();
+    },
+  };
   const server = spawn(process.execPath, [...process.execArgv, "--import", "tsx", join(EXAMPLE, "server.ts")], {
     env: { ...process.env, PORT: String(port), QUORATE_ENDPOINTS: cluster.endpoints },
     stdio: ["ignore", "pipe", "inherit"],

@@ -206,7 +206,9 @@ export class Group {
 
   /** Opens a watch of the rooms. `wakes` counts how often it was woken. */
   watch(request) {
-    const watcher = this.composite.watch("rooms", encodeCbor(request), () => void watch.wakes++);
+    const watcher = this.composite.watch("rooms", encodeCbor(request), () => {
+      watch.wakes++;
+    });
     const watch = {
       wakes: 0,
       pull: (bytesMax = 1e6) => watcher.pull(bytesMax).map(decodeCbor),

@@ -149,7 +149,9 @@ class FilesModel {
     const writeInTurn = async (store: StoreName) => {
       for (const name of NAMES) await this.#writeMany(this.#writer, store, [name], 100);
     };
-    const write = async () => void (await Promise.all([writeInTurn("keyspace"), writeInTurn("rooms")]));
+    const write = async () => {
+      await Promise.all([writeInTurn("keyspace"), writeInTurn("rooms")]);
+    };
     this.#spawn(this.#faults.fallBehind(index, interruption, write));
   }
 

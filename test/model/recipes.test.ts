@@ -82,14 +82,18 @@ function startRecipes(run: Run) {
     giveUpLimit: ({ client }: Caller) => rates.giveUp(client),
     announce: ({ client }: Caller, name, address) => followers.announce(client, name, address),
     discover: ({ client }: Caller, name) => followers.discover(client, name),
-    writeConfig: async (_caller, kind) => void (await followers.writeConfig(kind)),
+    writeConfig: async (_caller, kind) => {
+      await followers.writeConfig(kind);
+    },
     followConfig: ({ client }: Caller) => followers.followConfig(client),
     close: ({ client }: Caller, choice, disposes) => followers.close(client, choice, disposes),
     addJob: ({ client }: Caller, ...rest) => jobs.add(client, ...rest),
     work: ({ client }: Caller, concurrency) => jobs.work(client, concurrency),
     stopWork: ({ client }: Caller) => jobs.stop(client),
     deploy: (caller: Caller, ...rest) => caller.shield(() => jobs.deploy(...rest)),
-    retryFailed: async ({ client }: Caller) => void (await jobs.retryFailed(client)),
+    retryFailed: async ({ client }: Caller) => {
+      await jobs.retryFailed(client);
+    },
     pause: (caller: Caller, ms: number) => caller.sleep(ms),
     /** The process stalls for about as long as its session lasts. */
     async freeze({ client }: Caller, ms: number) {

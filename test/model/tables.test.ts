@@ -183,7 +183,11 @@ class TablesModel {
     const [name, tenant] = place.split("/");
     const work = ({ marks }: Activity) => {
       for (const mark of [place, ...IDS.map((id) => markOf(place, id))]) marks.add(mark);
-      this.#history.begin(`begin to delete ${place}`, ({ tenants }) => void tenants[place]!.deletions++).end();
+      this.#history
+        .begin(`begin to delete ${place}`, ({ tenants }) => {
+          tenants[place]!.deletions++;
+        })
+        .end();
       return this.#history.call(
         `delete ${place}`,
         () => this.#tableOf(caller, release, name).deleteTenant(tenant),

@@ -132,8 +132,10 @@ class TransactionsModel {
   /** Does one thing in the function of `transact`. */
   async #act(caller: Caller, tx, trace: Trace, [action, argument]): Promise<void> {
     if (action === "sleep") return caller.sleep(argument);
-    if (action === "readAtOnce")
-      return void (await Promise.all(argument.map((part) => this.#act(caller, tx, trace, ["read", part]))));
+    if (action === "readAtOnce") {
+      await Promise.all(argument.map((part) => this.#act(caller, tx, trace, ["read", part])));
+      return;
+    }
     if (action === "ifOdd") {
       const sum = Buffer.from(JSON.stringify(trace.reads)).reduce((all, byte) => all + byte, 0);
       return sum % 2 === 1 ? this.#act(caller, tx, trace, argument) : undefined;

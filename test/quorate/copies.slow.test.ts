@@ -75,7 +75,9 @@ test("the adapters work on a database of another copy", NEEDS_SQLITE, async (t) 
   const [db] = (await startReplicas(t, "CREATE TABLE t (n)")).replicas;
   const orm = new Kysely({ dialect: otherSqlite.kyselyDialect(db, SqliteDialect) });
   await orm.transaction().execute((tx) => sql`INSERT INTO t VALUES (1)`.execute(tx));
-  const insert = async () => void (await sql`INSERT INTO t VALUES (2)`.execute(orm));
+  const insert = async () => {
+    await sql`INSERT INTO t VALUES (2)`.execute(orm);
+  };
   await assert.rejects(db.transaction(insert, { retry: false }), { code: "BAD_OPTION" });
   await insert();
   await assert.rejects(sql`BEGIN`.execute(orm), { code: "REFUSED" });

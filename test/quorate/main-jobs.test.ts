@@ -32,7 +32,11 @@ test("a cluster of real processes", async (t) => {
   const etcdPorts = ports.splice(3);
   const flags = ["--machine", machine, "--allow-deploy", "--etcd", etcdPorts.join()];
   const cluster = await up(ports, join(folder.path, "data"), flags);
-  await using _ = { [Symbol.asyncDispose]: async () => void (await cluster.stop()) };
+  await using _ = {
+    [Symbol.asyncDispose]: async () => {
+      await cluster.stop();
+    },
+  };
   await using q = connect(cluster.endpoints.split(","));
 
   async function run(...args: string[]): Promise<string> {

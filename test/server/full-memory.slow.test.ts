@@ -189,7 +189,9 @@ function guardWith(memoryBytesMax: number) {
     heapBytesMax: 1_000,
     machineBytes: 10_000,
     read: () => ({ live: memory, present: { ...memory, heapBytes: memory.heapBytes + memory.garbageBytes } }),
-    requestCollection: () => void memory.collections++,
+    requestCollection: () => {
+      memory.collections++;
+    },
     onCollected: () => undefined,
     close: () => undefined,
   };

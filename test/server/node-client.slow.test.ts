@@ -28,7 +28,9 @@ async function startNodes(t: TestContext, count: number, hasTokens = false): Pro
 
 test("a node calls itself without a socket, and a burst keeps its order", async (t) => {
   let sockets = 0;
-  const count = (): void => void sockets++;
+  const count = (): void => {
+    sockets++;
+  };
   subscribe("net.server.socket", count);
   t.after(() => unsubscribe("net.server.socket", count));
   const [node] = await startNodes(t, 1);

@@ -84,7 +84,9 @@ test("a node refuses a limit that it would have to replace, and names values tha
 
 test("a node warns if its memory suffices only for reads", async (t) => {
   const warnings: string[] = [];
-  const onEvent = (event: NodeEvent) => void ("what" in event && warnings.push(event.what));
+  const onEvent = (event: NodeEvent) => {
+    if ("what" in event) warnings.push(event.what);
+  };
   await (await createNode({ ...(await loneNode(t)), limits: { memoryBytesMax: 512 }, onEvent })).close();
   assert.match(warnings.join(), /limit memoryBytesMax: with 512 bytes/u);
 });

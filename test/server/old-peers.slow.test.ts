@@ -23,7 +23,9 @@ async function startOldPeer(node: number, ports: readonly number[]) {
   );
   const heard = new Set<string>();
   transport.open(
-    (from, _group, { kind }) => void (from.node === 2 && heard.add(kind)),
+    (from, _group, { kind }) => {
+      if (from.node === 2) heard.add(kind);
+    },
     () => undefined,
   );
   const listener = await listening({ peers: transport }, ports[node - 1]);
@@ -46,7 +48,9 @@ test("a node refuses peers before 0.8.0, says how to upgrade, and serves once th
       data: join(folder, String(id)),
       peers,
       onWaiting() {},
-      onEvent: (event) => void (id === 2 && event.kind === "peer-unreachable" && logged.push(event.what)),
+      onEvent: (event) => {
+        if (id === 2 && event.kind === "peer-unreachable") logged.push(event.what);
+      },
     });
   const nodes = await Promise.all([1, 2, 3].map(start));
   t.after(async () => {

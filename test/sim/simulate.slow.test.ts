@@ -81,7 +81,9 @@ async function simulated(
 test("a machine without a mistake holds under faults", async () => {
   const { failure, runs } = await simulated(
     (sum, by) => sum + by,
-    async (q) => void (await q.machine(COUNTER).call(1)),
+    async (q) => {
+      await q.machine(COUNTER).call(1);
+    },
     { faults: ["kill", "isolate", "power-loss"] },
   );
   assert.equal(failure, null, failure?.witness);
@@ -92,7 +94,9 @@ test("a machine that differs between replicas is found without any invariant of 
   let calls = 0;
   const { failure } = await simulated(
     (sum, by) => sum + by + (++calls % 7 === 0 ? 1 : 0),
-    async (q) => void (await q.machine(COUNTER).call(1)),
+    async (q) => {
+      await q.machine(COUNTER).call(1);
+    },
     { faults: [] },
   );
   assert.equal(failure?.invariant, "D5");
@@ -138,7 +142,9 @@ test("clients that read, add and write back lose an update; what is saved of it 
 releaseTest("a client that dies in a call is no mistake of a machine that counts it as done perhaps", async () => {
   const { failure } = await simulated(
     (sum, by) => sum + by,
-    async (q) => void (await q.machine(COUNTER).call(1)),
+    async (q) => {
+      await q.machine(COUNTER).call(1);
+    },
     { faults: ["client-kill"], seed: 51, seeds: 2 },
   );
   assert.equal(failure, null, failure?.witness);
@@ -190,7 +196,11 @@ test("a keyed machine answers its clients", async () => {
   const add = (q: Quorate): Promise<number> => q.keyed(machine).at("key").call(2);
   const { failure } = await simulate({
     machines: [machine],
-    clients: [async (q) => void (await add(q))],
+    clients: [
+      async (q) => {
+        await add(q);
+      },
+    ],
     invariants: [async (q) => ((await add(q)) === 4 ? null : "a command is missing")],
     faults: [],
     seeds: 1,

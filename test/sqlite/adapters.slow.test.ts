@@ -288,7 +288,10 @@ test("a raw query of Drizzle runs once and in order, also if nobody awaits it", 
   await orm.batch([orm.run(ADD), orm.run(double)]);
   await orm.transaction((tx) => tx.transaction(async (inner) => void inner.run(ADD)));
   await assert.rejects(
-    orm.transaction(async (tx) => void [tx.run(ADD), tx.run("UPDATE counter SET n = -1")]),
+    orm.transaction(async (tx) => {
+      tx.run(ADD);
+      tx.run("UPDATE counter SET n = -1");
+    }),
     (error) => error.name === "DrizzleError" && error.cause.code === "SQLITE_CONSTRAINT_CHECK",
   );
   await assert.rejects(

@@ -75,7 +75,7 @@ test("the connection of a migration gives the results and the data of a plain fi
     });
     await migrating.catch((error) => assert.ifError(error === crash ? null : error));
     if (file.isTransaction) file.exec("ROLLBACK");
-    assert.equal((await other.read(DATA)).arrays.join("|"), file.prepare(DATA).all().join("|"));
+    assert.equal((await other.read(DATA)).arrays.join("|"), file.prepare(DATA).all().map(Object.values).join("|"));
     assert.deepEqual((await other.run("SELECT name FROM sqlite_temp_schema")).rows, []);
     await assert.rejects(other.run("INSERT INTO notes VALUES ('bad')"), /CHECK/u);
     file.close();

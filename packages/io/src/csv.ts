@@ -91,7 +91,8 @@ export async function* readCsv(
     },
     on_record(cells, { bytes }) {
       const row: CsvRow = { cells, forms, line: rowLine, endOffset };
-      [forms, cellOffset, rowLine] = [[], bytes, ++line];
+      line++;
+      [forms, cellOffset, rowLine] = [[], bytes, line];
       // The types of the library demand that a record stays a list.
       return cells.every((cell) => cell.trim() === "") ? null : (row as never);
     },

@@ -102,7 +102,9 @@ export async function replicateSqlite(
     run: async <Row>(sql: string, values: SqlValues = [], given?: SqlCallOptions) =>
       (await coordinator.write([[sql, values]], given))[0] as SqlRunResult<Row>,
     migrate: (migrations, given) => migrate(db, migrations, given),
-    exec: async (script, given) => void (await coordinator.write(script, given)),
+    exec: async (script, given) => {
+      await coordinator.write(script, given);
+    },
     async read(sql, values = [], given = {}) {
       requireValues(sql, values);
       // The caller may change its values during the wait.

@@ -30,7 +30,8 @@ export async function repeatUntilAnswered(
 ): Promise<void> {
   while (!client.hasLostItsNode) {
     try {
-      return void (await call());
+      await call();
+      return;
     } catch (error) {
       if (error instanceof OmittedCall) return;
       if (!(error instanceof QuorateError)) throw error;

@@ -81,7 +81,9 @@ export class StepTraps {
 
   /** Sends a reply only after its receiver has given up, or at `disarm`. */
   withhold(clock: Clock, reply: () => void): void {
-    const release = (): void => void (this.#withheld.delete(soon) && reply());
+    const release = (): void => {
+      if (this.#withheld.delete(soon)) reply();
+    };
     const soon = (): void => void clock.after(0, release);
     this.#withheld.add(soon);
     clock.after(WITHHELD_MS, release);

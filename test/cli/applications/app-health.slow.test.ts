@@ -27,7 +27,11 @@ test("quorate up shows what a room logs; status, metrics and the live page show 
     });`,
   );
   const local = await up(await freePorts(3), join(folder.path, "up"), ["--allow-deploy"]);
-  await using _ = { [Symbol.asyncDispose]: async () => void (await local.stop()) };
+  await using _ = {
+    [Symbol.asyncDispose]: async () => {
+      await local.stop();
+    },
+  };
   let log = "";
   local.process.stderr.on("data", (text) => (log += text));
   const command = (...args) => quorate([...args, "--endpoints", local.endpoints, "--timeout", limitText(60)]);

@@ -49,7 +49,13 @@ test("a deploy is refused if its migration fails on any stored room, or it remov
   const before = await readDeploys(q, { timeoutMs: 5_000 });
   const picky = counter({ migrations: { picky: (old) => (old.n === 250 ? old.missing.field : old) } });
   await assert.rejects(deploy({ picky }), { code: "BAD_OPTION", message: /room counter "1249" cannot be migrated/ });
-  const forgetful = counter({ migrations: { forgetful: (old) => void old.n++ } });
+  const forgetful = counter({
+    migrations: {
+      forgetful: (old) => {
+        old.n++;
+      },
+    },
+  });
   await assert.rejects(deploy({ forgetful }), { message: /"forgetful" of room "counter" must return the state/ });
   await assert.rejects(deploy({ counter: counter({ methods: {} }) }), { message: /method counter.add.*--force/ });
   assert.deepEqual(await readDeploys(q, { timeoutMs: 5_000 }), before);
@@ -187,7 +193,12 @@ test("a group gets a deploy that reaches its leader's node by a snapshot of the 
 });
 
 test("removing a field needs force only while a stored room has it, also through a migration", async (t) => {
-  const methods = { touch: (c) => void c.state.n++, drop: (c) => delete c.state.note };
+  const methods = {
+    touch: (c) => {
+      c.state.n++;
+    },
+    drop: (c) => delete c.state.note,
+  };
   const [plain, noted] = [{ n: 0 }, { n: 0, note: "" }].map((state) => counter({ methods, state }));
   const { q, deploy } = await startApp(t, { noted });
   await deploy({ plain });

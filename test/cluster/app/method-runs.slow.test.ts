@@ -19,7 +19,9 @@ const accounts = room({
       runs++;
       c.state++;
     },
-    touch: (c) => void c.state++,
+    touch: (c) => {
+      c.state++;
+    },
   },
 });
 

@@ -179,7 +179,9 @@ test("a timer that is due many times catches up before a call", async (t) => {
     name: "clocks",
     state: { ticks: 0, left: 0 },
     methods: { start: (c, left) => ((c.state.left = left), c.setTimer(c.dateMs + 500)), ticks: (c) => c.state.ticks },
-    timer: (c) => void (++c.state.ticks < c.state.left && c.setTimer(c.dateMs)),
+    timer: (c) => {
+      if (++c.state.ticks < c.state.left) c.setTimer(c.dateMs);
+    },
   });
   const { q, world, runners } = await startApp(t, { clocks }, { nodes: 1, groups: 1 });
   await q.room(clocks).at("a").start(90);
@@ -207,7 +209,10 @@ test("a cluster goes from log version 5 to 6 under load, with its failed and pen
     name: "counters",
     state: { n: 0 },
     methods: { add: (c) => (runs++, ++c.state.n), start: (c, ms) => c.setTimer(c.dateMs + ms) },
-    timer: (c) => void (isTimerBroken ? assert.fail("on purpose") : c.state.n++),
+    timer: (c) => {
+      if (isTimerBroken) assert.fail("on purpose");
+      else c.state.n++;
+    },
   });
   let isOld = true;
   const beforeOpen = (options) => {

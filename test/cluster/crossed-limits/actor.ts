@@ -152,8 +152,10 @@ export class Actor {
 
   async #send({ target, key }: Call, excess: Excess, options: CallOptions): Promise<void> {
     const { operations = [], roomBytes = 0, methodMs = 0, roomId = "all" } = excess;
-    if (target === "room")
-      return void (await this.client.room(counters).at(roomId).count({ key, bytes: roomBytes, ms: methodMs }));
+    if (target === "room") {
+      await this.client.room(counters).at(roomId).count({ key, bytes: roomBytes, ms: methodMs });
+      return;
+    }
     const transaction = this.#store(target).transaction();
     await transaction.do(operation.increment(key), ...(target === "kv" ? operations : [])).commit(options);
   }

@@ -63,7 +63,10 @@ for (const resource of ["disk", "memory"] as const) {
   test(`on full ${resource}, jobs that add data wait instead of using up their attempts`, async (t) => {
     const { world, q, queue, memory, warnings, signal } = await start(t, resource);
     let [failures, successes] = [0, 0];
-    const handle = ({ id }) => q.kv.put(`mail/${id}`, "sent").then(() => void successes++);
+    const handle = ({ id }) =>
+      q.kv.put(`mail/${id}`, "sent").then(() => {
+        successes++;
+      });
     void queue.work(handle, { signal, concurrency: 2, onFailed: () => failures++ });
     await world.sleep(20_000);
     assert.deepEqual({ failures, successes }, { failures: 2, successes: 0 });

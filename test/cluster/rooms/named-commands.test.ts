@@ -34,7 +34,7 @@ const noFunds = (missing) => ({
 for (const [kind, open] of [
   ["machine", (q) => q.machine(plain)],
   ["room", (q) => q.keyed(wallets).at("ann")],
-]) {
+] as const) {
   test(`the named commands and queries of a ${kind} are methods of its client`, async (t) => {
     const client = open((await startCluster(t, { nodes: 1, machines: [plain, wallets] })).connect());
     assert.equal(await client.deposit("7"), 7n);

@@ -142,7 +142,9 @@ export function fakeArbiterCluster(endpoint = "arbiter:7401") {
       describe: async () => ({ occupantCount: store.occupantCount }),
       tryAcquire: async (name: string) => ({ name, signal: { aborted: false }, release: async () => undefined }),
     },
-    close: async () => void store.open--,
+    close: async () => {
+      store.open--;
+    },
   };
   const store = {
     ...{ value: null as Uint8Array | null, revision: 1, occupantCount: 0, open: 0, connections: 0 },

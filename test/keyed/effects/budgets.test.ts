@@ -157,7 +157,7 @@ test("rule 75: the appends to one log may have 32 MiB, and those to all logs 128
   const { machine, add } = start();
   const fullLogs = ["a", "b", "c", "d"].map((log) => {
     add(32, () => appendOf("a", log, MEBIBYTE));
-    return [..."abcde"].filter((each) => machine.isFull([appendOf("a", each)], false)).join("");
+    return ["a", "b", "c", "d", "e"].filter((each) => machine.isFull([appendOf("a", each)], false)).join("");
   });
   assert.deepEqual(fullLogs, ["a", "ab", "abc", "abcde"]);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor, encodeTuple } from "@quorate/base";
-import { EFFECTS_MACHINE, effectsCommands, effectsMachine, type EffectsMachine, keyed } from "@quorate/keyed";
+import { EFFECTS_MACHINE, effectsCommands, effectsMachine, keyed } from "@quorate/keyed";
 import { fromReducer, machinesOf, QUEUE, REVISION_JUMP, routeOf } from "@quorate/machine";
 import { routingKeyOfRoom } from "@quorate/ranges";
 import { EffectsMachine } from "../../../packages/keyed/src/effects/effects-machine.ts";

@@ -37,7 +37,9 @@ class Watcher {
       directory: { nodes: [3 - node], announcementOf: () => null },
       replicas: () => [],
       sender: () => this.sender,
-      greet: () => void this.greetings++,
+      greet: () => {
+        this.greetings++;
+      },
       wakeGroup: (group) => this.#woken.add(group),
       wake: () => undefined,
       wakeAll: () => this.#woken.add(0),

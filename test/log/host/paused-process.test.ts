@@ -32,11 +32,17 @@ class PausableClock implements Clock {
   }
 
   after(ms: number, run: () => void): () => void {
-    return this.#clock.after(ms, () => void (this.#isPaused ? this.#timers.push(run) : run()));
+    return this.#clock.after(ms, () => {
+      if (this.#isPaused) this.#timers.push(run);
+      else run();
+    });
   }
 
   endOfTurn(run: () => void): void {
-    this.#clock.endOfTurn(() => void (this.#isPaused ? this.#turns.push(run) : run()));
+    this.#clock.endOfTurn(() => {
+      if (this.#isPaused) this.#turns.push(run);
+      else run();
+    });
   }
 
   pause(): void {

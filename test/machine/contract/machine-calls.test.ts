@@ -260,7 +260,13 @@ test("rule 28: a result that exhausts the stack stops a machine without undo, an
 
 test("a result that cannot be encoded is a fault, and its command is taken back once", () => {
   let undos = 0;
-  const counting = changed(rooms, (machine) => (machine.undo = () => void undos++));
+  const counting = changed(
+    rooms,
+    (machine) =>
+      (machine.undo = () => {
+        undos++;
+      }),
+  );
   const group = new Group({
     machines: [{ ...counting, codecs: { ...rooms.codecs, result: { encode: () => assert.fail("broken") } } }],
   });

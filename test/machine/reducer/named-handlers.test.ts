@@ -14,6 +14,7 @@ test("a mistake in the named commands or queries fails the definition", () => {
     [{ commands: new (class {})() }, /plain object/u],
     [{ commands: { add: { run: add } } }, /"add" must be a function/u],
     [{ commands: { add: async () => [] } }, /"add" is an async function/u],
+    // oxlint-disable-next-line unicorn/no-thenable -- this is the mistake
     [{ commands: { then: add } }, /its own "then"/u],
     [{ queries: { constructor: add } }, /its own "constructor"/u],
     [{ queries: { add } }, /"add" is a command and a query/u],
@@ -25,7 +26,7 @@ test("a mistake in the named commands or queries fails the definition", () => {
     [{ ...secondVersion, commandsSince: { add: 3 } }, /integer from 1 to 2/u],
     [{ ...secondVersion, commandsSince: { add: 1, ad: 1 } }, /"commandsSince" has "ad"/u],
     [{ ...secondVersion, commandsSince: { add: 1 }, apply: add }, /"apply" needs "versionFor"/u],
-  ])
+  ] as [object, RegExp][])
     assert.throws(() => fromReducer({ ...counter, ...members }), { code: "BAD_OPTION", message });
 });
 

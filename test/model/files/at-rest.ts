@@ -275,7 +275,8 @@ export class AtRest {
     const { world } = this.#run;
     for (let waitedMs = 0, pauseMs = 20; ; waitedMs += pauseMs, pauseMs *= 1.5) {
       try {
-        return void (await check());
+        await check();
+        return;
       } catch (error) {
         if (waitedMs > limitMs) throw error;
       }

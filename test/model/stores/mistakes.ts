@@ -216,7 +216,15 @@ export class Mistakes {
     const seeder = this.#run.connect();
     let die!: () => void;
     const dead = new Promise<void>((resolve) => (die = resolve));
-    const acts = { dies: () => void (seeder.process.isAlive && (seeder.process.end(), die())), waits: () => undefined };
+    const acts = {
+      dies: () => {
+        if (seeder.process.isAlive) {
+          seeder.process.end();
+          die();
+        }
+      },
+      waits: () => undefined,
+    };
     const options = isUsed ? { replace: true, laterWrites: isContinued ? "keep" : "discard" } : {};
     const seed = () => Promise.race([seeder.seed(this.#log, listStore(disk), options), dead]);
     const bound = bindActs(races, (act: keyof typeof acts) => acts[act]());

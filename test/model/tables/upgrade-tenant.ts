@@ -68,7 +68,10 @@ export class Upgrade {
   async #pull(client: VirtualClient, release: Release, [kind, mail], signal: AbortSignal): Promise<void> {
     const put = (id: number) => this.#write(client, release, ["put", id, { mail, trail: "" }], kind === "transaction");
     if (kind === "put" || kind === "transaction") return put(9);
-    if (kind === "two puts") return void (await Promise.all([put(8), put(9)]));
+    if (kind === "two puts") {
+      await Promise.all([put(8), put(9)]);
+      return;
+    }
     const work = () => (kind === "query" ? this.#count(client, release, signal) : this.#build(client, release, signal));
     await this.#users.use(release, () =>
       work().catch((error) => (signal.aborted && error.code === "ABORTED" ? undefined : Promise.reject(error))),

@@ -197,9 +197,13 @@ export function fuzzPorts(seed: number, count: number): FuzzResult {
   const clock = new StillClock();
   let leaked = 0;
   const leak = (): void => void (leaked += 1);
-  const leakIfBloated = ({ length }: Uint8Array): void => void (length > BLOATED_BYTES_MIN && leak());
+  const leakIfBloated = ({ length }: Uint8Array): void => {
+    if (length > BLOATED_BYTES_MIN) leak();
+  };
   const replica: ServedReplica = {
-    submit: (request) => void (request.session !== 0 && leak()),
+    submit: (request) => {
+      if (request.session !== 0) leak();
+    },
     read: (_level, _revision, _machine, query) => leakIfBloated(query),
     watch: (_revision, _machine, request) => leakIfBloated(request),
     snapshot: leak,

@@ -11,7 +11,12 @@ const EMPTY = new Uint8Array(0);
 /** Sends frames on a new connection. Returns the answers, and how many requests have got beyond the port. */
 async function send(frames, options = {}) {
   let nodeRequests = 0;
-  const { clock, replica, connect } = scriptedPort({ answerNodeRequest: () => void nodeRequests++, ...options });
+  const { clock, replica, connect } = scriptedPort({
+    answerNodeRequest: () => {
+      nodeRequests++;
+    },
+    ...options,
+  });
   const client = connect().say(...frames);
   await clock.settle();
   return { answers: client.takeShort(), passed: replica.asked.length + replica.watchers.length + nodeRequests };

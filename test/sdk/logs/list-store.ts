@@ -24,7 +24,9 @@ export function listStore(disk = { position: "", list: [] }) {
     },
     setPosition: (position) => void (disk.position = position),
     digest: () => disk.list.join(),
-    close: () => void store.counts.closes++,
+    close: () => {
+      store.counts.closes++;
+    },
   };
   return store;
 }

@@ -19,7 +19,10 @@ test("a job runs once per period over all machines, and again if the machine tha
   await using dying = new ClientProcess(cluster.endpoints, hanging);
   assert.equal(await dying.line(), "runs");
   let runs = 0;
-  const attempt = (quorate = first): Promise<boolean> => oncePer(quorate, "report", HOUR_MS, () => void runs++);
+  const attempt = (quorate = first): Promise<boolean> =>
+    oncePer(quorate, "report", HOUR_MS, () => {
+      runs++;
+    });
   assert.equal(await attempt(), false, "another machine runs it");
   await dying.kill();
   while (!(await attempt()));

@@ -27,8 +27,9 @@ before(async () => {
   if (skip !== false) return;
   mkdirSync(pictures, { recursive: true });
   await buildPage();
+  const ports = await freePorts(3);
   [cluster, browser] = await Promise.all([
-    up(await freePorts(3), data),
+    up(ports, data),
     chromium.launch({ executablePath: browserPath, args: browserArguments }),
   ]);
 });

@@ -16,7 +16,9 @@ async function startWithKeys(t: TestContext, count: number) {
   const peers = new Map((await freePorts(count)).map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const events: NodeEvent[] = [];
   const start = (id: number): Promise<EmbeddedNode> => {
-    const onEvent = (event: NodeEvent): void => void (id === 1 && events.push(event));
+    const onEvent = (event: NodeEvent): void => {
+      if (id === 1) events.push(event);
+    };
     return createNode({ cluster: "test", id, data: join(data, `${id}`), peers, groups: 1, onEvent });
   };
   const nodes = await Promise.all([...peers.keys()].map(start));

@@ -71,7 +71,9 @@ test("a call through a real connection fails the run, and is not sent later eith
     },
   ];
   for (const call of calls) {
-    const { failure } = await runAlone(async () => void (await call().catch(() => null)));
+    const { failure } = await runAlone(async () => {
+      await call().catch(() => null);
+    });
     assert.match(
       failure?.witness,
       new RegExp(`uses a real connection, node or clock of Quorate ${OWN_LINE}`, "u"),

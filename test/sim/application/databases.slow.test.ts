@@ -32,7 +32,14 @@ test("a write to a real database fails the run, and changes nothing", { skip }, 
     () => prepared.run(),
     () => new DatabaseSync(":memory:").exec(`ATTACH '${path}' AS shop; DELETE FROM shop.orders`),
   ]) {
-    const { failure } = await simulate({ ...CALM, clients: [async () => void write()] });
+    const { failure } = await simulate({
+      ...CALM,
+      clients: [
+        async () => {
+          write();
+        },
+      ],
+    });
     assert.match(
       failure?.witness ?? "",
       /writes to the real database ".*shop\.db" at \S+\.test\.ts\S*:\d+/u,

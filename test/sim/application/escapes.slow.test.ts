@@ -35,7 +35,9 @@ function createFolder(t) {
 
 async function assertRefused(what, attempts) {
   for (const attempt of attempts) {
-    const { failure } = await runAlone(async () => void (await (async () => attempt())().catch(() => null)));
+    const { failure } = await runAlone(async () => {
+      await (async () => attempt())().catch(() => null);
+    });
     assert.match(failure?.witness ?? "none", new RegExp(`^a client (?:${what}) at ${OWN_LINE}`, "u"), String(attempt));
   }
 }

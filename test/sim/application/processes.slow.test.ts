@@ -163,7 +163,12 @@ test("mistakes in a process and in the options are named", async () => {
   for (const { main, witness } of rows)
     assert.match((await simulate({ ...CALM, processes: { a: main } })).failure?.witness ?? "", witness);
   const idle = { ...CALM, processes: { a() {} } };
-  const { failure } = await simulate({ ...idle, begin: async (q) => void (await q.kv.get("a")) });
+  const { failure } = await simulate({
+    ...idle,
+    begin: async (q) => {
+      await q.kv.get("a");
+    },
+  });
   assert.match(failure!.witness, /q\.kv needs Quorate/u);
   for (const wrong of [{ machines: [] }, { faults: ["wipe"] }, { processes: {} }, { processes: { a: 1 } }])
     await assert.rejects(simulate({ ...idle, ...(wrong as object) }), { code: "BAD_OPTION" });

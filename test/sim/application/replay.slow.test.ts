@@ -20,7 +20,11 @@ function writer(write) {
   return {
     ...SMALL,
     settleSeconds: 0,
-    clients: [async (q) => void (await write(q).catch(() => 0))],
+    clients: [
+      async (q) => {
+        await write(q).catch(() => 0);
+      },
+    ],
     invariants: [check],
   };
 }
@@ -68,11 +72,12 @@ test("the search finds the bug of a machine that the replay of another release m
     seconds: 0.1,
     settleSeconds: 0,
     clients: [
-      async (q) =>
-        void (await q
+      async (q) => {
+        await q
           .machine(machine)
           .call(-1)
-          .catch(() => 0)),
+          .catch(() => 0);
+      },
     ],
     invariants: [async (q) => ((await q.machine(machine).read(null)) < 0 ? "negative" : null)],
   };

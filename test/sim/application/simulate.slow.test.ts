@@ -151,7 +151,11 @@ test("wrong options are refused, and the option `machine` with advice that works
     code: "BAD_OPTION",
     message: /client-kill/u,
   });
-  const clients = [async (q: Quorate) => void (await q.keyed(accounts).at("a").call(1))];
+  const clients = [
+    async (q: Quorate) => {
+      await q.keyed(accounts).at("a").call(1);
+    },
+  ];
   const options = { clients, faults: [], seeds: 1, seconds: 1, nodes: 1 };
   for (const wrong of [
     { machine: accounts, next: accounts },

@@ -81,7 +81,9 @@ export class Runner {
     this.usedMs = clock.nowMs();
     this.loaded = new Promise((resolve) => (this.#onLoaded = resolve));
     const received = (frame: Uint8Array): void => this.#receive(decodeTuple(frame) as FromRunner);
-    const pulsed = (): void => void this.signsOfLife++;
+    const pulsed = (): void => {
+      this.signsOfLife++;
+    };
     this.#process = start(limits, { received, pulsed, ended: (end) => this.#noteEnd(end) }, clock);
     this.#send(["load", code, firstStamp]);
   }

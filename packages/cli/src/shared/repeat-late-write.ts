@@ -24,7 +24,8 @@ export async function repeatLateWrite(
   };
   for (let tries = 1; ; tries++) {
     try {
-      return void (await write());
+      await write();
+      return;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (error.outcome !== "not-applied") doubtful = error;

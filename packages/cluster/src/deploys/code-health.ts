@@ -102,7 +102,10 @@ export class CodeHealth {
     const sinceMs = this.#dueTimers.get(key)?.sinceMs ?? atMs;
     this.#dueTimers.delete(key);
     if (isStillDue) this.#dueTimers.set(key, { sinceMs, atMs });
-    if (failure === "") return void (this.#failedTimers.size > 0 && this.#failedTimers.delete(key));
+    if (failure === "") {
+      if (this.#failedTimers.size > 0) this.#failedTimers.delete(key);
+      return;
+    }
     this.#failedTimers.delete(key);
     this.#failedTimers.set(key, { reason: failure, atMs });
     if (this.#failedTimers.size > TIMERS_MAX) this.#failedTimers.delete(this.#failedTimers.keys().next().value!);

@@ -68,7 +68,10 @@ export class NodeAccess {
   async changeMembers(endpoint: string, change: MemberChange, options: CallOptions = {}): Promise<void> {
     const detour = await this.#findDetour(endpoint, options);
     const content = memberChangeCodec.encode(change);
-    if (detour !== null) return void (await this.#forward(detour, OPERATOR_TOPICS.members, content, options));
+    if (detour !== null) {
+      await this.#forward(detour, OPERATOR_TOPICS.members, content, options);
+      return;
+    }
     if (change.action !== "remove") return this.#client.changeMembers(endpoint, change, options);
     await this.#client.askNode(endpoint, OPERATOR_TOPICS.members, content, options);
   }

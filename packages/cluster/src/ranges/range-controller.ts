@@ -195,8 +195,10 @@ export class RangeController {
     limits: RangeLimits,
   ): Promise<void> {
     const plannedAt = rangesOf(view.catalog).changedAt;
-    if (step.kind === "move")
-      return void (await changeRanges(quorate, { kind: "order-move", order: step.order, cut: null, plannedAt }, LIMIT));
+    if (step.kind === "move") {
+      await changeRanges(quorate, { kind: "order-move", order: step.order, cut: null, plannedAt }, LIMIT);
+      return;
+    }
     const { ask, clock } = this.#context;
     const { from, to } = step;
     const source = view.groups.find(({ group }) => group === from)!;

@@ -162,7 +162,9 @@ export class EtcdPort {
     const countReset = (): void => this.#counters.add("broken-calls");
     const budget = new ResetBudget();
     // After a graceful GOAWAY, the client opens another connection, its calls here go on, and Node counts no more.
-    const spendReset = (): void => void (budget.take() || session.close());
+    const spendReset = (): void => {
+      if (!budget.take()) session.close();
+    };
     function onClose(this: ServerHttp2Stream): void {
       // A client also resets a call that the server has ended before the last request.
       if (this.rstCode !== constants.NGHTTP2_NO_ERROR || !this.readableEnded) spendReset();

@@ -80,7 +80,12 @@ export class Reserves {
     if (!mayShare || this.own.has(group)) return { reserve: this.own, end: () => undefined };
     this.#askedBytes = 0;
     this.#sharedUsers++;
-    return { reserve: this.#shared, end: () => void this.#sharedUsers-- };
+    return {
+      reserve: this.#shared,
+      end: () => {
+        this.#sharedUsers--;
+      },
+    };
   }
 
   /** Frees all reserves but that of `loan`, for a checkpoint of `group` that needs their space too. */

@@ -308,7 +308,9 @@ class ImageReader {
     const { memory } = table;
     // A row that must stay in memory is also in the image of its machine.
     const known = memory.keys().clone();
-    return (key, value) => void (known.get(key) === undefined && memory.load(key, value));
+    return (key, value) => {
+      if (known.get(key) === undefined) memory.load(key, value);
+    };
   });
   readonly #machines: ActiveMachines;
   readonly #oldLog: OldLog;

@@ -97,7 +97,9 @@ class ShapedSocket implements Socket {
         },
         alive: () => incoming.add(() => events.alive()),
         receiving: () => incoming.add(() => events.receiving?.()),
-        drained: () => void (this.#isEnded || events.drained()),
+        drained: () => {
+          if (!this.#isEnded) events.drained();
+        },
         closed: (end) => incoming.add(() => this.#end(end)),
       });
     });

@@ -427,7 +427,9 @@ export class PeerLink {
       },
       alive: () => undefined,
       drained: () => undefined,
-      closed: () => void (this.#probe === socket && (this.#probe = null)),
+      closed: () => {
+        if (this.#probe === socket) this.#probe = null;
+      },
     });
     this.#probe = socket;
   }

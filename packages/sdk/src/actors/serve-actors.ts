@@ -149,8 +149,9 @@ async function announceAll(
   const report = (error: unknown): void => {
     if (!(error instanceof QuorateError) || error.code !== "CLOSED") onError(error);
   };
-  const withdraw = async (): Promise<void> =>
-    void (await Promise.all(announcements.map((announcement) => announcement.close().catch(report))));
+  const withdraw = async (): Promise<void> => {
+    await Promise.all(announcements.map((announcement) => announcement.close().catch(report)));
+  };
   try {
     for (const { name } of actors) announcements.push(await announce(quorate, serviceOf(name), url));
   } catch (error) {

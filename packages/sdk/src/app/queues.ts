@@ -32,7 +32,9 @@ const QUEUE_ARGUMENTS = {
 export function queueClient<Data>(quorate: Quorate, queue: QueueDefinition<Data>): Queue<Data> {
   const jobs = jobQueue<Data>(quorate, queue.name);
   const client: Queue<Data> = {
-    add: async (data, options) => void (await jobs.add(checkJob(queue, data), options)),
+    add: async (data, options) => {
+      await jobs.add(checkJob(queue, data), options);
+    },
     cancel: (key, options) => jobs.cancel(key, options),
     work: async (handle, options) => {
       const endings = quorate.tenants(ENDINGS_KEYSPACE).at(queue.name);

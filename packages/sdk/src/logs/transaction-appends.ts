@@ -47,7 +47,10 @@ export class TransactionAppends {
   async flush(log: StoredLog, end: KnownEnd, scope: RunScope): Promise<void> {
     if (this.#deferred.length === this.#deferredPut) return;
     const known = this.#end === null ? await findKnownEntry(log, end, scope) : null;
-    if (known === null) return void (await this.add(log.keys[PARTICIPANT]!.view(scope), []));
+    if (known === null) {
+      await this.add(log.keys[PARTICIPANT]!.view(scope), []);
+      return;
+    }
     for (let from = 0; from < this.#deferred.length; from += APPENDED_ENTRIES_MAX) {
       const entries = this.#deferred.slice(from, from + APPENDED_ENTRIES_MAX);
       scope.write(log.connection.sender.planAppend(log.keys, known, entries, () => (end.known = 0)));

@@ -154,7 +154,9 @@ class KeptAnnouncement implements Announcement {
     const lost = new AbortController();
     const { signal } = lost;
     const stopForwarding = forwardAbort([sessionEnded, this.#closing.signal], lost);
-    const check = (map: FollowedMap): void => void (map.has(this.#key) || lost.abort());
+    const check = (map: FollowedMap): void => {
+      if (!map.has(this.#key)) lost.abort();
+    };
     while (!signal.aborted) {
       try {
         check(await this.#quorate.kv.follow(this.#key, { signal, onChange: (_, map) => check(map) }));

@@ -294,12 +294,18 @@ export class StoreFeeder<Command, Result> {
         for (let taken = 0; taken < entries.length && !signal.aborted;) {
           const next = entries.slice(taken, taken + this.#store.batchEntriesMax);
           const batch = next.slice(0, this.#countBatch(next));
-          if (isMarker(batch[0]!) && (await this.#isSeededAt(batch[0]!))) return void (await this.#load());
+          if (isMarker(batch[0]!) && (await this.#isSeededAt(batch[0]!))) {
+            await this.#load();
+            return;
+          }
           const isForeign = this.#store.isForeign(batch[0]!) && !this.#lineage.isSkipped(batch[0]!);
           const plan = isForeign
             ? await this.#handover.judge(batch[0]!)
             : this.witness?.plan(batch[0]!, this.#listener.isOwnCall(batch[0]!));
-          if (plan === "load") return void (await this.#load());
+          if (plan === "load") {
+            await this.#load();
+            return;
+          }
           await this.#take(batch, plan ?? null);
           taken += batch.length;
           if (taken < entries.length && pacer.isDue) await pacer.yield();

@@ -73,7 +73,10 @@ export class Claim {
   /** Claims the keys of the next try, and waits until no intent and no older request holds them. */
   async takeTurn(accesses: readonly MachineAccess[], onlyWaits: boolean): Promise<void> {
     this.#isNeeded = true;
-    if (onlyWaits) return void (await this.#ask(accesses, true));
+    if (onlyWaits) {
+      await this.#ask(accesses, true);
+      return;
+    }
     const { admitted, leave } = this.#lobby.enter({ id: this.#id, sinceMs: this.#sinceMs }, accesses);
     try {
       const { timeoutMs = 0, signal } = this.#remaining();

@@ -31,7 +31,10 @@ export class LogOutput {
 
   write(line: string): void {
     if (this.#waitingBytes >= WAITING_BYTES_MAX || this.#dropped > 0) this.#flush();
-    if (this.#waitingBytes >= WAITING_BYTES_MAX || this.#dropped > 0) return void this.#dropped++;
+    if (this.#waitingBytes >= WAITING_BYTES_MAX || this.#dropped > 0) {
+      this.#dropped++;
+      return;
+    }
     const bytes = Buffer.from(line);
     this.#waiting.push(bytes);
     this.#waitingBytes += bytes.length;

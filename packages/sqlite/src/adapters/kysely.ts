@@ -95,8 +95,9 @@ export function kyselyDialect<Dialect extends object>(
   };
   argument.checkArguments("kyselyDialect", rules, arguments);
   const base = new SqliteDialect({} as never) as BaseDialect;
-  const onSavepoint = (verb: string) => async (connection: KyselyConnection, name: string) =>
-    void (await connection.executeQuery({ sql: `${verb} ${quoteName(name)}`, parameters: [] }));
+  const onSavepoint = (verb: string) => async (connection: KyselyConnection, name: string) => {
+    await connection.executeQuery({ sql: `${verb} ${quoteName(name)}`, parameters: [] });
+  };
   return Object.assign(new SqliteDialect({} as never), {
     createDriver: () => ({
       init: async () => undefined,

@@ -112,7 +112,9 @@ class MigrationConnection {
   async #call<T>(work: (connection: SqlTransaction) => T | PromiseLike<T>): Promise<T> {
     const run = <Row>(sql: string, values: SqlValues = []): Promise<SqlRunResult<Row>> =>
       this.#enqueue([toWellFormed(sql), toStoredValues(values)]) as Promise<SqlRunResult<Row>>;
-    const exec = async (script: string): Promise<void> => void (await this.#enqueue([toWellFormed(script), null]));
+    const exec = async (script: string): Promise<void> => {
+      await this.#enqueue([toWellFormed(script), null]);
+    };
     try {
       return await work(argument.withCheckedArguments("tx", { run, read: run, exec }, TX_ARGUMENTS));
     } finally {

@@ -64,7 +64,9 @@ export class Attempt {
     this.#yieldedAtMs = host.clock.nowMs();
     const run = <Row>(sql: string, values: SqlValues = []): Promise<SqlRunResult<Row>> =>
       this.#enqueue([toWellFormed(sql), toStoredValues(values)]) as Promise<SqlRunResult<Row>>;
-    const exec = async (script: string): Promise<void> => void (await this.#enqueue([toWellFormed(script), null]));
+    const exec = async (script: string): Promise<void> => {
+      await this.#enqueue([toWellFormed(script), null]);
+    };
     this.tx = argument.withCheckedArguments("tx", { run, read: run, exec }, TX_ARGUMENTS);
   }
 

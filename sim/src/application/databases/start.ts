@@ -90,7 +90,9 @@ async function start(kind: ServerKind, { setUp, timeoutMs = TIMEOUT_MS }: Databa
   const stop = (): Promise<void> => server.stop();
   databasePrograms.set(main, {
     createDecoder: kind.createDecoder,
-    serve: (run) => void new Relay(run, server, timeoutMs),
+    serve: (run) => {
+      new Relay(run, server, timeoutMs);
+    },
   });
   const database = {
     main,

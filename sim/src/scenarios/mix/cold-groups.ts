@@ -64,7 +64,10 @@ export class ColdGroups extends IgnoringObserver {
   }
 
   override applied(node: number, entry: Entry, tookEffect: boolean, state: Composite, group: number): void {
-    if (!isCold(state)) return void (this.#cold.delete(`${node}/${group}`) && this.#run.hit("cold replica loaded"));
+    if (!isCold(state)) {
+      if (this.#cold.delete(`${node}/${group}`)) this.#run.hit("cold replica loaded");
+      return;
+    }
     this.#cold.add(`${node}/${group}`);
     if (!tookEffect || entry.kind !== "batch") return;
     const steps = commandsOf(entry.bytes).map(({ machine, command }) => nameCommand(machine, command));

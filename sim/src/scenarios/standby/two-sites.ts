@@ -174,7 +174,9 @@ export class TwoSites {
           this.superseded.add(node);
           clock.after(0, () => node.kill());
         },
-        onGroupFailed: (error) => void (error.code === "SUPERSEDED" || node.failures.push(error)),
+        onGroupFailed: (error) => {
+          if (error.code !== "SUPERSEDED") node.failures.push(error);
+        },
         ...more.hooks,
       },
     };

@@ -15,7 +15,9 @@ export function createSeats(run: ScenarioRun): Workload {
   };
   return {
     targets: SEATS.map((seat) => keyTarget(seat)),
-    prepare: async (client) => void (await client.keyspace(ORDERS).put(SEATS[0]!, "", PATIENT)),
+    prepare: async (client) => {
+      await client.keyspace(ORDERS).put(SEATS[0]!, "", PATIENT);
+    },
     async step(client, random, options) {
       const thinkMs = random.pick([0, 5, 40]);
       const { value: taken } = await attempt(() =>

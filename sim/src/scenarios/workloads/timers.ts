@@ -120,7 +120,10 @@ export class Timers implements Workload {
     const [ttlMs, earliestMs] = drawTime([10, 60, 300, 1000]);
     const key = random.pick(KEYS);
     return succeeds(async () => {
-      if (random.below(4) === 0) return void (await orders.put(key, String(earliestMs), { ...options, ttlMs }));
+      if (random.below(4) === 0) {
+        await orders.put(key, String(earliestMs), { ...options, ttlMs });
+        return;
+      }
       // These alarms are due while the transaction has the rooms.
       await Promise.all(rooms.map((room) => room.call(drawTime([4, 8, 15]), options)));
       this.#stepTraps.delay("decide", 1, 25);

@@ -31,7 +31,15 @@ test("a simulation without a successful request fails, unless it has no faults",
     assert.equal((await request([url], { faults: [] })).failure, null);
   }
   assert.equal(
-    (await request(["web/401"], { invariants: [async () => void (await fetch("http://web/200"))] })).failure,
+    (
+      await request(["web/401"], {
+        invariants: [
+          async () => {
+            await fetch("http://web/200");
+          },
+        ],
+      })
+    ).failure,
     null,
   );
 });

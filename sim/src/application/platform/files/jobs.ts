@@ -64,7 +64,10 @@ function runRead({ self, values: [path], proceed }: PatchedCall): unknown {
   // The descriptor −1 says that the job has read all, and closed the file.
   return run(
     () => ownFs.readFileSync(path as string, { flag }),
-    (outcome) => void ("error" in outcome ? job.ondone(outcome.error) : job.ondone(null, outcome.value, -1)),
+    (outcome) => {
+      if ("error" in outcome) job.ondone(outcome.error);
+      else job.ondone(null, outcome.value, -1);
+    },
   );
 }
 
