@@ -37,6 +37,9 @@ import { buildRunner } from "./runner.ts";
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
 
+/** The libraries that an entry loads, and that exist only as ES modules. By default, Jest cannot `require` those. */
+const INLINED: ReadonlySet<string> = new Set(["@noble/hashes"]);
+
 interface Manifest {
   readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
   readonly dependencies?: Readonly<Record<string, string>>;
@@ -102,7 +105,9 @@ async function buildForNode(): Promise<void> {
     chunkNames: "chunks/[name]-[hash]",
     platform: "node",
     target: "node26",
-    external: Object.keys({ ...product.dependencies, ...product.peerDependencies }),
+    external: Object.keys({ ...product.dependencies, ...product.peerDependencies }).filter(
+      (name) => !INLINED.has(name),
+    ),
     inject: [join(root, "release/real-timers.ts")],
   });
   // A saved run of the simulator names the code that made it (sim/src/report/origin.ts).

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { STOPPED_BY_PARENT_VARIABLE } from "../../packages/cli/src/start/serve/serve.ts";
+import { STOPPED_BY_PARENT_VARIABLE } from "../../packages/cli/src/start/serve/parent-channel.ts";
 import { freePorts } from "../../packages/quorate/src/free-ports.ts";
 import { cpuMicros } from "../cpu-time.ts";
 import { bytesIn } from "../folder-size.ts";

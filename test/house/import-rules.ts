@@ -282,7 +282,7 @@ export const rooms: Readonly<Record<string, Room>> = {
     folder: "packages/quorate",
     arrows: [
       "@quorate/base",
-      "@quorate/cli/serve",
+      "@quorate/cli/parent-channel",
       "@quorate/client",
       "@quorate/keyed",
       "@quorate/log",

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { STOPPED_BY_PARENT_VARIABLE, type ServeNotice } from "@quorate/cli/serve";
+import { STOPPED_BY_PARENT_VARIABLE, type ServeNotice } from "@quorate/cli/parent-channel";
 import { packageFile } from "@quorate/server/package-file";
 import { inheritedFlags } from "./node-flags.ts";
 

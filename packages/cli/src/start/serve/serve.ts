@@ -29,6 +29,7 @@ import {
   wholeNumber,
 } from "../../shared/options.ts";
 import { print, printError, printJson } from "../../shared/output.ts";
+import { type ServeNotice, STOPPED_BY_PARENT_VARIABLE } from "./parent-channel.ts";
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
 import { parseSite } from "../../shared/site-options.ts";
 import { type SkippedSteps, skipStepOption } from "../../shared/skip-steps.ts";
@@ -71,12 +72,6 @@ interface ServeOptions {
   readonly json: boolean;
 }
 
-/**
- * Environment variable that a parent process such as `quorate up` sets for its replicas. It means
- * that the parent prints their errors and stops them.
- */
-export const STOPPED_BY_PARENT_VARIABLE = "QUORATE_STOPPED_BY_PARENT";
-
 /** Environment variable in which `quorate up` passes the first `LinkShapes` of a replica, as JSON. */
 export const LINKS_VARIABLE = "QUORATE_UP_LINKS";
 
@@ -86,23 +81,6 @@ export const LINKS_VARIABLE = "QUORATE_UP_LINKS";
  * replica.
  */
 const isStoppedByParent = process.env[STOPPED_BY_PARENT_VARIABLE] !== undefined && process.send !== undefined;
-
-/** A message from a replica to its parent process over IPC. */
-export type ServeNotice = { readonly kind: "ready"; readonly endpoint: string } | WaitingNotice | FailedNotice;
-
-/** Sent each second until the node serves, with the reason why it does not serve yet. */
-export interface WaitingNotice {
-  readonly kind: "waiting";
-  readonly what: string;
-  readonly isBlocked: boolean;
-}
-
-/** Sent if a node cannot start, or can no longer serve. */
-export interface FailedNotice {
-  readonly kind: "failed";
-  readonly code: string;
-  readonly message: string;
-}
 
 /** Parses addresses by node id, for instance `1=127.0.0.1:7401,2=127.0.0.1:7402`. */
 export function parsePeers(text: string): ReadonlyMap<number, string> {

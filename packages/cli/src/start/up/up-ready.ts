@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 
-import type { FailedNotice, ServeNotice } from "../serve/serve.ts";
+import type { FailedNotice, ServeNotice } from "../serve/parent-channel.ts";
 import type { UpReplica } from "./up-replica.ts";
 
 /**

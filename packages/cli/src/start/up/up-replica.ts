@@ -3,7 +3,8 @@ import { once } from "node:events";
 import { rename } from "node:fs/promises";
 import type { LinkShapes } from "@quorate/net/node";
 import { packageFile } from "@quorate/server/package-file";
-import { LINKS_VARIABLE, STOPPED_BY_PARENT_VARIABLE } from "../serve/serve.ts";
+import { STOPPED_BY_PARENT_VARIABLE } from "../serve/parent-channel.ts";
+import { LINKS_VARIABLE } from "../serve/serve.ts";
 
 const COMMAND_FILE = packageFile("bin/quorate.js");
 /** Milliseconds after which a replica that does not stop is killed. */
