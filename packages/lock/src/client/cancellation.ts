@@ -1,8 +1,9 @@
 import { forwardAbort, onAbort, QuorateError } from "@quorate/base";
 
-import type { Acquisition } from "./claim-request.ts";
 import { joinNames } from "./errors.ts";
-import type { WaitDiagnosis } from "./wait-diagnosis.ts";
+import type { DiagnosedClaim, WaitDiagnosis } from "./wait-diagnosis.ts";
+
+type Acquisition = DiagnosedClaim & { readonly signal: AbortSignal | undefined };
 
 /**
  * Controllers that have not aborted, for the next acquisitions. In Node, a new signal and its first
