@@ -4,6 +4,14 @@
 const { existsSync } = require("node:fs");
 const { join } = require("node:path");
 
+// An older Node would fail later, with an error that does not name the cause.
+if (Number.parseInt(process.versions.node) < 26) {
+  console.error(
+    `quorate: needs Node.js 26 or later, but ${process.execPath} is ${process.versions.node}. Install it from https://nodejs.org`,
+  );
+  process.exit(1);
+}
+
 // A node reads cold data through Node's thread pool. Its size must be set before its first use.
 if (["serve", "up"].includes(process.argv[2])) process.env.UV_THREADPOOL_SIZE ??= "16";
 

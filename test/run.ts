@@ -87,7 +87,7 @@ process.env["QUORATE_ABRIDGED"] = flags.slow && !flags.release ? "1" : "0";
 process.env["REGISTRY_CA_CERTS"] = process.env["NODE_EXTRA_CA_CERTS"] ?? "";
 delete process.env["NODE_EXTRA_CA_CERTS"];
 
-// From Node 22 on, the many short processes that tests start share their compiled code.
+// The many short processes that tests start share their compiled code.
 const environmentOfTests = { NODE_COMPILE_CACHE: join(ROOT, "node_modules", ".cache", "compiled"), ...process.env };
 // tsc and esbuild are written in Go, and would spend much of their time collecting garbage.
 process.env["GOGC"] ??= "400";

@@ -10,7 +10,7 @@ const PRINT_STATUS = `
 
 /**
  * Returns how much of `ulimit -d` a node needs before it runs any code, in KiB. It is mostly address space that is never
- * used: the stacks of 16 pool threads and, on Node 24, the code range that V8 reserves for each isolate.
+ * used: the stacks of 16 pool threads and the code range that V8 reserves for each isolate.
  */
 export function measureReservedKiB(): number {
   const env = { ...process.env, UV_THREADPOOL_SIZE: "16" };

@@ -15,7 +15,6 @@ import {
   saveFolders,
 } from "quorate";
 import { quorate } from "../quorate/command.ts";
-import { NEEDS_SQLITE } from "../sqlite/stores.ts";
 import { type Application, APPLICATION_OPTIONS, readApplicationFacts } from "./fixtures/application.ts";
 import { LIMITS, readFacts } from "./fixtures/facts.ts";
 import { defineLedger, readLedgerFacts } from "./fixtures/ledger.ts";
@@ -151,7 +150,7 @@ for (const commit of RELEASES) {
 
   if (!isSince(NINTH_RELEASE, commit)) continue;
 
-  test(`the SQLite of release ${commit} goes on from its file, and replays into a new one`, NEEDS_SQLITE, async (t) => {
+  test(`the SQLite of release ${commit} goes on from its file, and replays into a new one`, async (t) => {
     const { folder, rows } = unpack(t, commit);
     const sqlite = await import("quorate/sqlite");
     await withNodes(commit, "fixture", folder, await freePorts(3), async (client) => {

@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NEEDS_SQLITE } from "../sqlite/stores.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 for (const name of ["packages/paxos", "packages/log", "packages/kv", "packages/lock", "packages/sqlite", "sim"]) {
-  const options = name === "packages/sqlite" ? NEEDS_SQLITE : {};
-  test(`the example in the README of ${name} prints what its comments say`, options, async () => {
+  test(`the example in the README of ${name} prints what its comments say`, async () => {
     const example = examplesOf(`../${name}/README.md`)[0]!;
     const lines = [...example.matchAll(/console\.log\(.*\); \/\/ (.*\n)/gu)].map(([, line]) => line);
     assert.notEqual(lines.length, 0);

@@ -3,11 +3,6 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { finished } from "../quorate/command.ts";
 
-export const NEEDS_SQLITE = {
-  skip:
-    process.getBuiltinModule("node:sqlite")?.DatabaseSync.prototype.setAuthorizer === undefined && "needs Node 24.10",
-};
-
 /** Starts the example's shell. Its files cannot grow beyond `blocksMax` blocks of 512 bytes. */
 export function startShell(file: string, endpoints: readonly string[], blocksMax: number | "unlimited" = "unlimited") {
   const command = [process.execPath, fileURLToPath(new URL("shell.mjs", STORE_URL)), file];

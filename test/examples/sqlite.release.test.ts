@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { check, HistoryRecorder, kv } from "@quorate/check";
 import { connect, startTestCluster } from "quorate";
 import { seededRandom } from "../seeded-random.ts";
-import { NEEDS_SQLITE, startShell } from "./sqlite-shell.ts";
+import { startShell } from "./sqlite-shell.ts";
 
 const KEYS = ["a", "b", "c", "d", "e"];
 const REPLICAS = [0, 1, 2];
@@ -33,7 +33,7 @@ function recordCalls() {
   return { recorder, call };
 }
 
-test("three SQLite replicas stay linearizable through kills, a wiped file and a full disk", NEEDS_SQLITE, async (t) => {
+test("three SQLite replicas stay linearizable through kills, a wiped file and a full disk", async (t) => {
   await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
   await using q = connect(cluster.endpoints);
   const fileOf = (replica: number) => join(cluster.folder, `${replica}.db`);

@@ -11,7 +11,6 @@ import { rateLimiter } from "../../packages/sdk/src/recipes/index.ts";
 import { trackLeadership } from "../../packages/server/src/on-leader.ts";
 import { sqliteStore } from "../../packages/sqlite/src/index.ts";
 import { startCluster } from "../cluster/virtual-cluster.ts";
-import { NEEDS_SQLITE } from "../sqlite/stores.ts";
 import { firstValue, startReplicas } from "../sqlite/virtual-replicas.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -70,7 +69,7 @@ test("onLeader works on a node of another copy", async (t) => {
   assert.ok(!signal.aborted);
 });
 
-test("the adapters work on a database of another copy", NEEDS_SQLITE, async (t) => {
+test("the adapters work on a database of another copy", async (t) => {
   const { Kysely, sql, SqliteDialect } = await import("kysely");
   const [db] = (await startReplicas(t, "CREATE TABLE t (n)")).replicas;
   const orm = new Kysely({ dialect: otherSqlite.kyselyDialect(db, SqliteDialect) });
@@ -87,7 +86,7 @@ test("the adapters work on a database of another copy", NEEDS_SQLITE, async (t) 
   assert.equal(await firstValue(db, "SELECT sum(n) FROM t"), 7);
 });
 
-test("two copies do not open one SQLite file together", NEEDS_SQLITE, (t) => {
+test("two copies do not open one SQLite file together", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-copies-"));
   const [first, second] = [sqliteStore, otherSqlite.sqliteStore].map((create) => create(join(folder, "a.db")));
   t.after(() => {

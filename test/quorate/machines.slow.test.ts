@@ -88,9 +88,9 @@ test("a watch asks for the events after the last one that was delivered", async 
 });
 
 test("a file without a state machine, or that cannot be imported, is refused by its name", async () => {
-  await assert.rejects(loadMachines([join(import.meta.dirname, "../../bin/source-hooks.mjs")]), {
+  await assert.rejects(loadMachines([join(import.meta.dirname, "../../bin/is-built.mjs")]), {
     code: "BAD_OPTION",
-    message: /source-hooks\.mjs exports no state machine\. Export what fromReducer\(\) returns/,
+    message: /is-built\.mjs exports no state machine\. Export what fromReducer\(\) returns/,
   });
   await assert.rejects(loadMachines(["absent.mjs"]), {
     code: "BAD_OPTION",

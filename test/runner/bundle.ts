@@ -56,7 +56,7 @@ export interface BundleOptions {
   /** What the tests see as `process.execArgv`, and pass to the TypeScript programs that they start. */
   readonly execArgv: readonly string[];
   readonly hasSourceMap: boolean;
-  /** A program that takes longer ends itself, and fails. From Node 24 on, the runner limits only single tests. */
+  /** A program that takes longer ends itself, and fails. The runner limits only single tests. */
   readonly timeoutMs: number;
   /** The file to which the programs append the CPU time of each test file. */
   readonly timesLog: string | undefined;

@@ -1,5 +1,5 @@
 /**
- * Runs the bundled tests, and reports on them. This is a program of its own because Node 24 passes the flags of the
+ * Runs the bundled tests, and reports on them. This is a program of its own because Node passes the flags of the
  * runner on to each process with tests, and `--import tsx` would slow all of them down.
  */
 import { appendFileSync, readFileSync } from "node:fs";
@@ -66,7 +66,7 @@ tests.on("test:complete", ({ name, file = "", todo, details }) => {
   if (details.passed || (todo !== undefined && todo !== false)) return;
   const { failureType, exitCode, signal, cause, message } = details.error as TestFailure;
   if (failureType === "subtestsFailed") {
-    // Node 24 holds back these events too, except those of whole processes.
+    // Node holds back these events too, except those of whole processes.
     if (basename(name) === basename(file)) console.error(`✖ tests in ${basename(name)} have failed`);
     return;
   }

@@ -23,7 +23,7 @@ function measure(flags: readonly string[], { NODE_OPTIONS = "", before = ":" } =
 }
 
 test("the limit of the heap is that of the old generation, whatever the size of the young one", () => {
-  // Node 22 and later take this limit for the size of a container.
+  // Node takes this limit for the size of a container.
   const smallMachine = { before: "ulimit -d 2097152" };
   for (const { limitMib, defaultMib } of [
     measure([]),
@@ -37,7 +37,6 @@ test("the limit of the heap follows each option that sets it", () => {
   assert.equal(measure([], { NODE_OPTIONS: "--max_old_space_size=200" }).limitMib, 200);
   assert.equal(measure(["--max-old-space-size=300"], { NODE_OPTIONS: "--max-old-space-size=200" }).limitMib, 300);
   assert.equal(measure(["--max-heap-size=396", "--max-semi-space-size=32"]).limitMib, 300);
-  if (!process.allowedNodeEnvironmentFlags.has("--max-old-space-size-percentage")) return;
   const percent = (100 * 256.5 * MEBI) / Math.min(totalmem(), process.constrainedMemory() || Infinity);
   const NODE_OPTIONS = `--max-old-space-size-percentage=${percent}`;
   assert.equal(measure(["--max-old-space-size=300"], { NODE_OPTIONS }).limitMib, 256);

@@ -6,7 +6,6 @@ import { Kysely, sql, SqliteDialect } from "kysely";
 import { Migrator } from "kysely/migration";
 import { drizzleMigrator, kyselyDialect, openDrizzle, sqlCommand } from "../../packages/sqlite/src/index.ts";
 import { ORMS } from "./orm-handles.ts";
-import { NEEDS_SQLITE } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const SCHEMA = "CREATE TABLE counter (n INTEGER); INSERT INTO counter VALUES (0)";
@@ -14,7 +13,7 @@ const ADD = "UPDATE counter SET n = n + 1";
 const READ = "SELECT n FROM counter";
 const counter = sqliteTable("counter", { n: integer() });
 
-test("Drizzle keeps concurrent transactions apart, and its prepared queries join them", NEEDS_SQLITE, async (t) => {
+test("Drizzle keeps concurrent transactions apart, and its prepared queries join them", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
   const orm = openDrizzle(db, drizzle);
   const prepared = orm.select().from(counter).prepare();
@@ -40,7 +39,7 @@ test("Drizzle keeps concurrent transactions apart, and its prepared queries join
   assert.equal(await prepared.get(), undefined);
 });
 
-test("a migration that Drizzle has found due in three processes runs once", NEEDS_SQLITE, async (t) => {
+test("a migration that Drizzle has found due in three processes runs once", async (t) => {
   const { replicas } = await startReplicas(t, `${SCHEMA}; CREATE TABLE done (hash, created_at numeric)`);
   const queries = [ADD, `INSERT INTO \`done\` ("hash", "created_at") VALUES('ab', '17')`];
   await Promise.all(replicas.map((db) => drizzleMigrator(db)(queries)));
@@ -48,60 +47,52 @@ test("a migration that Drizzle has found due in three processes runs once", NEED
   assert.equal(await firstValue(replicas[0], READ), 1);
 });
 
-test(
-  "Kysely's own writes never conflict with its transactions, and another conflict is an error",
-  NEEDS_SQLITE,
-  async (t) => {
-    const { replicas } = await startReplicas(t, SCHEMA);
-    const orms = replicas.map((db) => new Kysely({ dialect: kyselyDialect(db, SqliteDialect) }));
-    const add = (orm, meanwhile?) =>
-      orm.transaction().execute(async (tx) => {
-        const { n } = await tx.selectFrom("counter").selectAll().executeTakeFirst();
-        await tx
-          .updateTable("counter")
-          .set({ n: n + 1 })
-          .execute();
-        await meanwhile?.();
-      });
-    for (let round = 0; round < 5; round++)
-      await Promise.all(orms.flatMap((orm) => [add(orm), sql.raw(ADD).execute(orm)]));
-    await assert.rejects(
-      add(orms[0], () => Promise.reject(new Error("mine"))),
-      /mine/u,
-    );
-    await assert.rejects(
-      add(orms[0], () => replicas[1].replica.call(sqlCommand([[ADD]]))),
-      { outcome: "not-applied", detail: { sqliteCode: 517 } },
-    );
-    assert.deepEqual(await Array.fromAsync(orms[2].selectFrom("counter").selectAll().stream()), [{ n: 31 }]);
-  },
-);
+test("Kysely's own writes never conflict with its transactions, and another conflict is an error", async (t) => {
+  const { replicas } = await startReplicas(t, SCHEMA);
+  const orms = replicas.map((db) => new Kysely({ dialect: kyselyDialect(db, SqliteDialect) }));
+  const add = (orm, meanwhile?) =>
+    orm.transaction().execute(async (tx) => {
+      const { n } = await tx.selectFrom("counter").selectAll().executeTakeFirst();
+      await tx
+        .updateTable("counter")
+        .set({ n: n + 1 })
+        .execute();
+      await meanwhile?.();
+    });
+  for (let round = 0; round < 5; round++)
+    await Promise.all(orms.flatMap((orm) => [add(orm), sql.raw(ADD).execute(orm)]));
+  await assert.rejects(
+    add(orms[0], () => Promise.reject(new Error("mine"))),
+    /mine/u,
+  );
+  await assert.rejects(
+    add(orms[0], () => replicas[1].replica.call(sqlCommand([[ADD]]))),
+    { outcome: "not-applied", detail: { sqliteCode: 517 } },
+  );
+  assert.deepEqual(await Array.fromAsync(orms[2].selectFrom("counter").selectAll().stream()), [{ n: 31 }]);
+});
 
-test(
-  "Kysely's migrator runs each migration once, and a failed one rolls back its own transaction",
-  NEEDS_SQLITE,
-  async (t) => {
-    const { replicas } = await startReplicas(t, SCHEMA);
-    const up = (orm) => sql.raw(ADD).execute(orm);
-    const failing = (orm) => orm.transaction().execute((tx) => up(tx).then(() => Promise.reject(new Error("mine"))));
-    const provider = { getMigrations: async () => ({ a: { up, down: up }, b: { up: failing } }) };
-    const migrators = replicas.map(
-      (db) =>
-        new Migrator({
-          db: new Kysely({ dialect: kyselyDialect(db, SqliteDialect) }),
-          provider,
-          migrationTableName: "done",
-        }),
-    );
-    for (const { error } of await Promise.all(migrators.map((migrator) => migrator.migrateToLatest())))
-      assert.equal(error.message, "mine");
-    assert.equal(await firstValue(replicas[0], READ), 1);
-    assert.ifError((await migrators[0].migrateDown()).error);
-    assert.equal(await firstValue(replicas[0], READ), 2);
-  },
-);
+test("Kysely's migrator runs each migration once, and a failed one rolls back its own transaction", async (t) => {
+  const { replicas } = await startReplicas(t, SCHEMA);
+  const up = (orm) => sql.raw(ADD).execute(orm);
+  const failing = (orm) => orm.transaction().execute((tx) => up(tx).then(() => Promise.reject(new Error("mine"))));
+  const provider = { getMigrations: async () => ({ a: { up, down: up }, b: { up: failing } }) };
+  const migrators = replicas.map(
+    (db) =>
+      new Migrator({
+        db: new Kysely({ dialect: kyselyDialect(db, SqliteDialect) }),
+        provider,
+        migrationTableName: "done",
+      }),
+  );
+  for (const { error } of await Promise.all(migrators.map((migrator) => migrator.migrateToLatest())))
+    assert.equal(error.message, "mine");
+  assert.equal(await firstValue(replicas[0], READ), 1);
+  assert.ifError((await migrators[0].migrateDown()).error);
+  assert.equal(await firstValue(replicas[0], READ), 2);
+});
 
-test("a failed batch within a transaction of Drizzle undoes no concurrent statement", NEEDS_SQLITE, async (t) => {
+test("a failed batch within a transaction of Drizzle undoes no concurrent statement", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
   const orm = openDrizzle(db, drizzle);
   const batch = (...texts) => orm.batch(texts.map((text) => orm.run(text)));
@@ -111,7 +102,7 @@ test("a failed batch within a transaction of Drizzle undoes no concurrent statem
   assert.equal(await firstValue(db, READ), 3);
 });
 
-test("a synchronous function does not commit half of its transaction", NEEDS_SQLITE, async (t) => {
+test("a synchronous function does not commit half of its transaction", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
   const orm = openDrizzle(db, drizzle);
   for (const texts of [
@@ -134,7 +125,7 @@ const FAMILY = `${SCHEMA}; CREATE TABLE parents (id INTEGER PRIMARY KEY); CREATE
 const isRefused = (error) => (error.code ?? error.cause.code) === "REFUSED";
 
 for (const [name, { onReplica }] of Object.entries(ORMS))
-  test(`with ${name}, the state of the connection is right or refused`, NEEDS_SQLITE, async (t) => {
+  test(`with ${name}, the state of the connection is right or refused`, async (t) => {
     const [db] = (await startReplicas(t, FAMILY)).replicas;
     const orm = onReplica(db);
     assert.deepEqual(await orm.rows("PRAGMA journal_mode = WAL"), [["wal"]]);
@@ -171,7 +162,7 @@ for (const [name, { onReplica }] of Object.entries(ORMS))
     await Promise.all([inserting, orm.run(ADD)]);
   });
 
-test("a connection of Kysely that turns foreign keys off keeps the others waiting", NEEDS_SQLITE, async (t) => {
+test("a connection of Kysely that turns foreign keys off keeps the others waiting", async (t) => {
   const {
     replicas: [db],
     world,
@@ -188,20 +179,16 @@ test("a connection of Kysely that turns foreign keys off keeps the others waitin
   assert.equal(await firstValue(db, "SELECT count(*) FROM children"), 0);
 });
 
-test(
-  "a rebuild of drizzle-kit keeps dependent rows, and its neighbours keep their cascades",
-  NEEDS_SQLITE,
-  async (t) => {
-    const [db] = (await startReplicas(t, FAMILY)).replicas;
-    const orm = ORMS.Drizzle.onReplica(db);
-    const rebuild = `PRAGMA foreign_keys=OFF; CREATE TABLE next (id INTEGER PRIMARY KEY); INSERT INTO next SELECT * FROM parents;
+test("a rebuild of drizzle-kit keeps dependent rows, and its neighbours keep their cascades", async (t) => {
+  const [db] = (await startReplicas(t, FAMILY)).replicas;
+  const orm = ORMS.Drizzle.onReplica(db);
+  const rebuild = `PRAGMA foreign_keys=OFF; CREATE TABLE next (id INTEGER PRIMARY KEY); INSERT INTO next SELECT * FROM parents;
     DROP TABLE parents; ALTER TABLE next RENAME TO parents; PRAGMA foreign_keys=ON`;
-    await orm.migrate("done", [["DELETE FROM parents WHERE id = 1"], [rebuild], ["DELETE FROM parents WHERE id = 3"]]);
-    assert.deepEqual(await orm.rows("SELECT * FROM children"), [[2]]);
-  },
-);
+  await orm.migrate("done", [["DELETE FROM parents WHERE id = 1"], [rebuild], ["DELETE FROM parents WHERE id = 3"]]);
+  assert.deepEqual(await orm.rows("SELECT * FROM children"), [[2]]);
+});
 
-test("Drizzle's get reads one row, and only the option retry repeats a function", NEEDS_SQLITE, async (t) => {
+test("Drizzle's get reads one row, and only the option retry repeats a function", async (t) => {
   const [db, other] = (await startReplicas(t, FAMILY)).replicas;
   const orm = openDrizzle(db, drizzle, { retry: true });
   const failsAtSecondRow = "SELECT json(iif(id = 1, '1', 'malformed')) AS one FROM parents -- comment";
@@ -222,7 +209,7 @@ const RULES = `CREATE TABLE counter (n INTEGER NOT NULL UNIQUE CHECK (n >= 0), i
   CREATE TRIGGER no_nine BEFORE INSERT ON counter WHEN new.n = 9 BEGIN SELECT RAISE(ABORT, 'no nine'); END`;
 
 for (const [name, { onReplica }] of Object.entries(ORMS)) {
-  test(`with ${name}, errors, blobs and the resolution FAIL are those of better-sqlite3`, NEEDS_SQLITE, async (t) => {
+  test(`with ${name}, errors, blobs and the resolution FAIL are those of better-sqlite3`, async (t) => {
     const [db, other] = (await startReplicas(t, RULES)).replicas;
     const orm = onReplica(db);
     for (const [kind, text] of Object.entries({
@@ -246,7 +233,7 @@ for (const [name, { onReplica }] of Object.entries(ORMS)) {
     assert.equal(await firstValue(other, "SELECT count(*) FROM tags"), 2);
   });
 
-  test(`with ${name}, a write through db or an ignored pragma fails its transaction`, NEEDS_SQLITE, async (t) => {
+  test(`with ${name}, a write through db or an ignored pragma fails its transaction`, async (t) => {
     const {
       replicas: [db],
       world,
@@ -268,7 +255,7 @@ for (const [name, { onReplica }] of Object.entries(ORMS)) {
   });
 }
 
-test("foreign keys that a migration of Kysely turns on stay on", NEEDS_SQLITE, async (t) => {
+test("foreign keys that a migration of Kysely turns on stay on", async (t) => {
   const orm = ORMS.Kysely.onReplica((await startReplicas(t, FAMILY)).replicas[0]);
   await orm.run("PRAGMA foreign_keys = OFF");
   await orm.migrate("done", [["PRAGMA foreign_keys = ON"]]);
@@ -276,7 +263,7 @@ test("foreign keys that a migration of Kysely turns on stay on", NEEDS_SQLITE, a
   assert.deepEqual(await orm.rows("SELECT * FROM children"), []);
 });
 
-test("a raw query of Drizzle runs once and in order, also if nobody awaits it", NEEDS_SQLITE, async (t) => {
+test("a raw query of Drizzle runs once and in order, also if nobody awaits it", async (t) => {
   const [db] = (await startReplicas(t, RULES)).replicas;
   const orm = openDrizzle(db, drizzle);
   const double = "UPDATE counter SET n = 2 * n";

@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { sqlCommand } from "quorate/sqlite";
-import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { storesOf } from "./stores.ts";
 
 const DATE = "2031-05-06T07:08:09.123Z";
 const at = (statements, dateMs = Date.parse(DATE)) => ({ ...sqlCommand(statements), dateMs });
 const LARGEST = 2n ** 63n - 1n;
 
-test("every way to read the clock gives the date of the call, in UTC, and is refused in a list", NEEDS_SQLITE, (t) => {
+test("every way to read the clock gives the date of the call, in UTC, and is refused in a list", (t) => {
   const zone = process.env["TZ"];
   t.after(() => (zone === undefined ? delete process.env["TZ"] : (process.env["TZ"] = zone)));
   process.env["TZ"] = "Asia/Tokyo";
@@ -41,7 +42,7 @@ test("every way to read the clock gives the date of the call, in UTC, and is ref
   assert.deepEqual(store.column("SELECT datetime(0, 'unixepoch', 'localtime')"), ["1970-01-01 09:00:00"]);
 });
 
-test("the clock is refused where SQLite refuses it, and only there", NEEDS_SQLITE, (t) => {
+test("the clock is refused where SQLite refuses it, and only there", (t) => {
   const store = storesOf(t)("a.db");
   const cases = [
     { schema: "CREATE INDEX i ON t (a) WHERE a > date('now', '-1 day')", value: "date('now')", isRefused: true },
@@ -62,30 +63,26 @@ test("the clock is refused where SQLite refuses it, and only there", NEEDS_SQLIT
   }
 });
 
-test(
-  "a restart does not change when FTS5 writes its index, in a call that reads the clock",
-  NEEDS_SQLITE,
-  async (t) => {
-    const open = storesOf(t);
-    const [steady, restarted] = [open("steady.db"), open("restarted.db")];
-    const [note, index] = [["INSERT INTO notes DEFAULT VALUES"], ["INSERT INTO f VALUES (changes())"]];
-    const commands = [
-      at([["CREATE TABLE notes (at DEFAULT (unixepoch()))"], ["CREATE VIRTUAL TABLE f USING fts5 (a)"]]),
-      at([note]),
-      at([index, note, index, note, index]),
-    ];
-    steady.batch(...commands);
-    for (const command of commands) {
-      restarted.close();
-      restarted.open();
-      restarted.batch(command);
-    }
-    assert.deepEqual(steady.column("SELECT a FROM f"), [0, 1, 1]);
-    assert.equal(await steady.digest(), await restarted.digest());
-  },
-);
+test("a restart does not change when FTS5 writes its index, in a call that reads the clock", async (t) => {
+  const open = storesOf(t);
+  const [steady, restarted] = [open("steady.db"), open("restarted.db")];
+  const [note, index] = [["INSERT INTO notes DEFAULT VALUES"], ["INSERT INTO f VALUES (changes())"]];
+  const commands = [
+    at([["CREATE TABLE notes (at DEFAULT (unixepoch()))"], ["CREATE VIRTUAL TABLE f USING fts5 (a)"]]),
+    at([note]),
+    at([index, note, index, note, index]),
+  ];
+  steady.batch(...commands);
+  for (const command of commands) {
+    restarted.close();
+    restarted.open();
+    restarted.batch(command);
+  }
+  assert.deepEqual(steady.column("SELECT a FROM f"), [0, 1, 1]);
+  assert.equal(await steady.digest(), await restarted.digest());
+});
 
-test("random values depend only on the seed of the call", NEEDS_SQLITE, (t) => {
+test("random values depend only on the seed of the call", (t) => {
   const open = storesOf(t);
   const draw = () =>
     sqlCommand([["SELECT random() AS a, random() AS b, hex(randomblob('9')) AS c, randomblob(-1) AS d"]]);
@@ -97,7 +94,7 @@ test("random values depend only on the seed of the call", NEEDS_SQLITE, (t) => {
   assert.deepEqual([c.length, d.length], [18, 1]);
 });
 
-test("a refused or failed call changes nothing, and leaves the other calls of its batch intact", NEEDS_SQLITE, (t) => {
+test("a refused or failed call changes nothing, and leaves the other calls of its batch intact", (t) => {
   const open = storesOf(t);
   const store = open("a.db");
   store.script(`CREATE TABLE t (id INTEGER PRIMARY KEY); CREATE VIRTUAL TABLE f USING fts5 (a); INSERT INTO t VALUES (0);
@@ -145,7 +142,7 @@ test("a refused or failed call changes nothing, and leaves the other calls of it
   assert.deepEqual(restarted.column("SELECT id FROM t"), [...Array(2 * count + 1).keys()]);
 });
 
-test("the largest id and too many values give errors, and neither halt nor split the replicas", NEEDS_SQLITE, (t) => {
+test("the largest id and too many values give errors, and neither halt nor split the replicas", (t) => {
   const store = storesOf(t)("a.db");
   store.script(`CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE TABLE plain (id INTEGER PRIMARY KEY);
     CREATE VIRTUAL TABLE f USING fts5 (a)`);
@@ -167,7 +164,7 @@ test("the largest id and too many values give errors, and neither halt nor split
   assert.throws(() => sqlCommand([["SELECT ?", ids]]), { code: "BAD_OPTION" });
 });
 
-test("values keep their columns, and a value that SQLite lacks is refused before it is sent", NEEDS_SQLITE, (t) => {
+test("values keep their columns, and a value that SQLite lacks is refused before it is sent", (t) => {
   const store = storesOf(t)("a.db");
   const values = [new Date(DATE), true, -(2n ** 63n), 7n, "Now's The Time", new Uint16Array([258])];
   const expected = [DATE, 1, -(2n ** 63n), 7, "Now's The Time", new Uint8Array([2, 1])];
@@ -179,7 +176,7 @@ test("values keep their columns, and a value that SQLite lacks is refused before
   assert.throws(() => sqlCommand([["SELECT ?, ?", 1, 2]]), { code: "BAD_OPTION" });
 });
 
-test("a long script is one transaction, and rebuilds a table without cascades if it is told to", NEEDS_SQLITE, (t) => {
+test("a long script is one transaction, and rebuilds a table without cascades if it is told to", (t) => {
   const store = storesOf(t)("a.db");
   const inserts = Array.from(
     { length: 500 },
@@ -197,7 +194,7 @@ test("a long script is one transaction, and rebuilds a table without cascades if
   assert.match(store.call("INSERT INTO child VALUES (500)").error, /FOREIGN KEY/u);
 });
 
-test("an idempotency key returns the first result, also after a restart, until it expires", NEEDS_SQLITE, (t) => {
+test("an idempotency key returns the first result, also after a restart, until it expires", (t) => {
   const open = storesOf(t);
   let store = open("a.db");
   const insert = (value) =>
@@ -219,7 +216,7 @@ test("an idempotency key returns the first result, also after a restart, until i
   assert.equal(insert(1).results[0].lastInsertRowid, 2);
 });
 
-test("a local read may use any function, and can change nothing", NEEDS_SQLITE, (t) => {
+test("a local read may use any function, and can change nothing", (t) => {
   const store = storesOf(t)("a.db");
   store.call("CREATE TABLE t (a)");
   assert.equal(store.query("SELECT random(), date('now'), total_changes(), * FROM pragma_table_info('t')").length, 1);
@@ -230,7 +227,7 @@ test("a local read may use any function, and can change nothing", NEEDS_SQLITE, 
     assert.throws(() => store.query(sql), /readonly/u);
 });
 
-test("blank SQL never reaches Node, which would crash at the next close", NEEDS_SQLITE, (t) => {
+test("blank SQL never reaches Node, which would crash at the next close", (t) => {
   const store = storesOf(t)("a.db");
   const prepare = t.mock.method(DatabaseSync.prototype, "prepare");
   for (const blank of ["", "\uFEFF ;\n;", "-- a\n/* b */", "/* open"]) {

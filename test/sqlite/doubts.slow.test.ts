@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { STORE_VERSIONS, StoreOperator } from "@quorate/sdk";
 import { sqliteStore } from "../../packages/sqlite/src/index.ts";
-import { DatabaseSync, NEEDS_SQLITE } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const SCHEMA = "CREATE TABLE t (cents); INSERT INTO t VALUES (100)";
@@ -32,7 +32,7 @@ async function start(t) {
   return { ...started, tamper, readCopies };
 }
 
-test("an unverified file answers nothing, and each outvoted one is kept and replaced", NEEDS_SQLITE, async (t) => {
+test("an unverified file answers nothing, and each outvoted one is kept and replaced", async (t) => {
   const { replicas, open, tamper, readCopies } = await start(t);
   const [a] = replicas;
   let c = replicas[2];
@@ -53,7 +53,7 @@ test("an unverified file answers nothing, and each outvoted one is kept and repl
   assert.deepEqual(readCopies(), [9000, 8000]);
 });
 
-test("of two replicas, only the one with a verified file serves, until a third one runs", NEEDS_SQLITE, async (t) => {
+test("of two replicas, only the one with a verified file serves, until a third one runs", async (t) => {
   const { replicas, open, tamper, readCopies } = await start(t);
   const [a, b, c] = replicas;
   await Promise.all([b.close(), tamper(c, 9000)]);
@@ -70,7 +70,7 @@ test("of two replicas, only the one with a verified file serves, until a third o
   assert.equal(await firstValue(alone, CENTS), 70);
 });
 
-test("unverified files serve if they restart together, or if their peers are dead", NEEDS_SQLITE, async (t) => {
+test("unverified files serve if they restart together, or if their peers are dead", async (t) => {
   const { world, replicas, open, tamper, readCopies } = await start(t);
   for (const db of replicas) await tamper(db, db.name === "b" ? 9000 : 100);
   const together = await Promise.all(["a", "b", "c"].map((name) => open(name)));
@@ -81,7 +81,7 @@ test("unverified files serve if they restart together, or if their peers are dea
   assert.deepEqual(readCopies(), [9000]);
 });
 
-test("a replica awaits a slow peer's vote while that makes progress", NEEDS_SQLITE, async (t) => {
+test("a replica awaits a slow peer's vote while that makes progress", async (t) => {
   const { world, replicas, open, tamper } = await start(t);
   const [a, b, c] = replicas;
   await Promise.all([b.close(), tamper(c, 9000)]);
@@ -91,7 +91,7 @@ test("a replica awaits a slow peer's vote while that makes progress", NEEDS_SQLI
   await assert.rejects((await open("c")).read(CENTS, [], { timeoutMs: 20_000 }), { message: /no majority/u });
 });
 
-test("the engine names its Node, and calls of 0.8.0 with the same SQLite replay as before", NEEDS_SQLITE, async (t) => {
+test("the engine names its Node, and calls of 0.8.0 with the same SQLite replay as before", async (t) => {
   const { replicas, open, warnings } = await start(t);
   const old = await open("old", (store) => {
     const versions = store[STORE_VERSIONS];
@@ -105,7 +105,7 @@ test("the engine names its Node, and calls of 0.8.0 with the same SQLite replay 
   assert.deepEqual(warnings, []);
 });
 
-test("a lone replica rebuilds its file from the log after an update of Node", NEEDS_SQLITE, async (t) => {
+test("a lone replica rebuilds its file from the log after an update of Node", async (t) => {
   const { replicas, open } = await start(t);
   for (const db of replicas) await db.close();
   const old = await open("old", (store) => {
@@ -121,7 +121,7 @@ test("a lone replica rebuilds its file from the log after an update of Node", NE
   assert.deepEqual((await (await open("fresh")).read(CENTS)).rows, rows);
 });
 
-test("a text with a NUL, and a seed from a missing file, are refused", NEEDS_SQLITE, async (t) => {
+test("a text with a NUL, and a seed from a missing file, are refused", async (t) => {
   const { folder, replicas } = await start(t);
   const [a] = replicas;
   const insert = (target, value) => target.run("INSERT INTO t VALUES (?)", [value]);

@@ -2,15 +2,16 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
-import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { storesOf } from "./stores.ts";
 
 function edit(file: string, sql: string) {
   using db = new DatabaseSync(file);
   db.exec(sql);
 }
 
-test("the digest sees every change of the data, and neither the position nor the layout", NEEDS_SQLITE, async (t) => {
+test("the digest sees every change of the data, and neither the position nor the layout", async (t) => {
   const open = storesOf(t);
   const store = open("a.db");
   const digests = [await store.digest()];
@@ -45,7 +46,7 @@ test("the digest sees every change of the data, and neither the position nor the
   assert.equal(await store.digest(), digests.at(-1));
 });
 
-test("digests and snapshots that overlap each keep their own state, while commands go on", NEEDS_SQLITE, async (t) => {
+test("digests and snapshots that overlap each keep their own state, while commands go on", async (t) => {
   const open = storesOf(t);
   const store = open("a.db");
   store.call("CREATE TABLE t (a)");
@@ -76,7 +77,7 @@ test("digests and snapshots that overlap each keep their own state, while comman
   await assert.rejects(interrupted(), /closed/u);
 });
 
-test("the file stays locked after reads, digests and snapshots", NEEDS_SQLITE, async (t) => {
+test("the file stays locked after reads, digests and snapshots", async (t) => {
   const open = storesOf(t);
   const store = open("a.db");
   const program = `new (require("node:sqlite").DatabaseSync)(process.argv[1]).exec("CREATE TABLE other (a)")`;
@@ -90,7 +91,7 @@ test("the file stays locked after reads, digests and snapshots", NEEDS_SQLITE, a
   assert.match(intrude(), /locked/u);
 });
 
-test("a file with data but no position is reported, and stays as it was until it gets one", NEEDS_SQLITE, (t) => {
+test("a file with data but no position is reported, and stays as it was until it gets one", (t) => {
   const open = storesOf(t);
   const file = join(open.folder, "odd ?#% name.db");
   edit(file, "CREATE TABLE t AS SELECT 7");
@@ -105,7 +106,7 @@ test("a file with data but no position is reported, and stays as it was until it
   assert.deepEqual([store.open(), store.hasUnreplicatedData(), store.column("SELECT * FROM t")], ["5@5", false, [7]]);
 });
 
-test("a file that has changed since its close is neither served, seeded nor lost", NEEDS_SQLITE, async (t) => {
+test("a file that has changed since its close is neither served, seeded nor lost", async (t) => {
   const open = storesOf(t);
   const flip = (text: string) => (file: string) => {
     const bytes = readFileSync(file);
@@ -146,7 +147,7 @@ test("a file that has changed since its close is neither served, seeded nor lost
   }
 });
 
-test("a backup, or a file whose checksum was deleted, opens as it is", NEEDS_SQLITE, (t) => {
+test("a backup, or a file whose checksum was deleted, opens as it is", (t) => {
   const open = storesOf(t);
   const store = open("a.db");
   store.call("CREATE TABLE t (a)");
@@ -165,7 +166,7 @@ test("a backup, or a file whose checksum was deleted, opens as it is", NEEDS_SQL
   assert.deepEqual([store.open(), store.warnings], ["1@1", []]);
 });
 
-test("a write through another connection of the process halts the store, which then rebuilds", NEEDS_SQLITE, (t) => {
+test("a write through another connection of the process halts the store, which then rebuilds", (t) => {
   const open = storesOf(t);
   const store = open("a.db");
   store.call("CREATE TABLE t (a)");

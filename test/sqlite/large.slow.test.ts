@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { sqlCommand } from "quorate/sqlite";
 import { splitCall } from "../../packages/sqlite/src/commands/parts.ts";
 import { readRecords, RecordWriter } from "../../packages/sqlite/src/commands/records.ts";
-import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { storesOf } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const SCHEMA = "CREATE TABLE files (name UNIQUE, content)";
@@ -43,7 +44,7 @@ test("records are read back, wherever their chunks end", async () => {
   await fc.assert(property, { seed: 1 });
 });
 
-test("parts are invisible, and outlast other writes, restarts, snapshots and a VACUUM", NEEDS_SQLITE, async (t) => {
+test("parts are invisible, and outlast other writes, restarts, snapshots and a VACUUM", async (t) => {
   const open = storesOf(t);
   let store = open("first.db");
   store.script(SCHEMA);
@@ -68,7 +69,7 @@ test("parts are invisible, and outlast other writes, restarts, snapshots and a V
   assert.deepEqual(store.column(STAGED), [0]);
 });
 
-test("a command changes nothing unless it has all its parts, and none stay behind", NEEDS_SQLITE, (t) => {
+test("a command changes nothing unless it has all its parts, and none stay behind", (t) => {
   const store = storesOf(t)("a.db");
   store.script(`${SCHEMA}; INSERT INTO files VALUES ('taken', NULL)`);
   const [first, second, third, last] = entriesOf("a");
@@ -99,27 +100,23 @@ test("a command changes nothing unless it has all its parts, and none stay behin
   assert.deepEqual(store.column(SIZE), [1_500_000]);
 });
 
-test(
-  "large calls and transactions of several processes all commit, once, and in the order of each caller",
-  NEEDS_SQLITE,
-  async (t) => {
-    const { replicas, open } = await startReplicas(t, SCHEMA, NODES, { snapshotBytes: 2_000_000 });
-    async function importOnce(tx) {
-      for (const name of ["x", "y"]) await tx.run(INSERT, [name, MB]);
-      return firstValue(tx, "SELECT random()");
-    }
-    async function write(db) {
-      const renaming = "UPDATE files SET name = upper(name) WHERE name = ?";
-      const [, { changes }] = await Promise.all([db.run(INSERT, [db.name, MB]), db.run(renaming, [db.name])]);
-      assert.equal(changes, 1);
-      return db.transaction(importOnce, { idempotencyKey: "import", request: "files" });
-    }
-    assert.equal(new Set(await Promise.all(replicas.map(write))).size, 1);
-    for (const db of [...replicas, await open("late")]) assert.equal(await firstValue(db, SIZE), 5_000_000);
-  },
-);
+test("large calls and transactions of several processes all commit, once, and in the order of each caller", async (t) => {
+  const { replicas, open } = await startReplicas(t, SCHEMA, NODES, { snapshotBytes: 2_000_000 });
+  async function importOnce(tx) {
+    for (const name of ["x", "y"]) await tx.run(INSERT, [name, MB]);
+    return firstValue(tx, "SELECT random()");
+  }
+  async function write(db) {
+    const renaming = "UPDATE files SET name = upper(name) WHERE name = ?";
+    const [, { changes }] = await Promise.all([db.run(INSERT, [db.name, MB]), db.run(renaming, [db.name])]);
+    assert.equal(changes, 1);
+    return db.transaction(importOnce, { idempotencyKey: "import", request: "files" });
+  }
+  assert.equal(new Set(await Promise.all(replicas.map(write))).size, 1);
+  for (const db of [...replicas, await open("late")]) assert.equal(await firstValue(db, SIZE), 5_000_000);
+});
 
-test("a caller that is cut off between its parts has certainly not committed", NEEDS_SQLITE, async (t) => {
+test("a caller that is cut off between its parts has certainly not committed", async (t) => {
   const {
     replicas: [other],
     open,
@@ -140,7 +137,7 @@ test("a caller that is cut off between its parts has certainly not committed", N
   assert.equal(await firstValue(other, STAGED), 0);
 });
 
-test("the statement that crosses 64 MiB fails, and so does its transaction", NEEDS_SQLITE, async (t) => {
+test("the statement that crosses 64 MiB fails, and so does its transaction", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
   const TOO_LARGE = { code: "TOO_LARGE", outcome: "not-applied" };
   const measure = ["INSERT INTO files (content) VALUES (length(?))", [MB]];
@@ -157,7 +154,7 @@ test("the statement that crosses 64 MiB fails, and so does its transaction", NEE
   assert.equal(await firstValue(db, SIZE), 0);
 });
 
-test("half a surrogate pair is refused, with advice that works", NEEDS_SQLITE, async (t) => {
+test("half a surrogate pair is refused, with advice that works", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
   const insert = (name: string) => db.transaction((tx) => tx.run(INSERT, [name, null]));
   const cut = "😀😀".slice(0, 3);
@@ -166,7 +163,7 @@ test("half a surrogate pair is refused, with advice that works", NEEDS_SQLITE, a
   assert.equal(await firstValue(db, "SELECT name FROM files"), "😀\uFFFD");
 });
 
-test("a large transaction that depends on page numbers is refused, and not repeated", NEEDS_SQLITE, async (t) => {
+test("a large transaction that depends on page numbers is refused, and not repeated", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA, NODES)).replicas;
   const listing = (columns: string) => async (tx) => {
     await tx.run("CREATE TABLE copy AS SELECT ?", [MB]);
@@ -176,13 +173,13 @@ test("a large transaction that depends on page numbers is refused, and not repea
   await db.transaction(listing("name, sql"));
 });
 
-test("large writes that are not awaited keep their order", NEEDS_SQLITE, async (t) => {
+test("large writes that are not awaited keep their order", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA, NODES)).replicas;
   await Promise.all([db.run(INSERT, ["a", MB]), db.run(INSERT, ["b", MB]), db.run(INSERT, ["c", null])]);
   assert.deepEqual((await db.read("SELECT name FROM files ORDER BY rowid")).arrays.flat(), ["a", "b", "c"]);
 });
 
-test("a write that has lost the lock during its upload does not pass its successor", NEEDS_SQLITE, async (t) => {
+test("a write that has lost the lock during its upload does not pass its successor", async (t) => {
   const {
     replicas: [db, other],
     world,

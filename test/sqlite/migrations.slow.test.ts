@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { sqlCommand } from "quorate/sqlite";
 import { runMigration } from "../../packages/sqlite/src/migrations/migration-connection.ts";
 import { coordinatorOf } from "../../packages/sqlite/src/transactions/coordinator.ts";
 import { IS_ABRIDGED } from "../abridged.ts";
-import { DatabaseSync, NEEDS_SQLITE } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const SCHEMA = `DROP TABLE IF EXISTS cards; DROP TABLE IF EXISTS lists; DROP TABLE IF EXISTS notes;
@@ -52,7 +52,7 @@ function outcomeOf(target, sql: string, isScript: boolean): Promise<string | und
   return running.catch((error) => error.message.toLowerCase());
 }
 
-test("the connection of a migration gives the results and the data of a plain file", NEEDS_SQLITE, async (t) => {
+test("the connection of a migration gives the results and the data of a plain file", async (t) => {
   const [db, other] = (await startReplicas(t, SCHEMA)).replicas;
   const programs = fc.array(fc.tuple(fc.constantFrom(...STATEMENTS), fc.boolean()), {
     minLength: 1,
@@ -90,7 +90,7 @@ const withoutKeys = (sql: string) =>
   `COMMIT; PRAGMA foreign_keys = OFF; BEGIN; ${sql}; COMMIT; PRAGMA foreign_keys = ON; BEGIN`;
 const noteCount = (db) => firstValue(db, "SELECT count(*) FROM notes");
 
-test("the habits of real migrations give the data of a plain file", NEEDS_SQLITE, async (t) => {
+test("the habits of real migrations give the data of a plain file", async (t) => {
   const [db, other] = (await startReplicas(t, SCHEMA)).replicas;
   for (const [name, up] of Object.entries({
     "rows in a temporary table": `CREATE TEMP TABLE kept AS SELECT * FROM cards; ${REBUILD}; INSERT INTO cards SELECT * FROM kept`,
@@ -118,7 +118,7 @@ test("the habits of real migrations give the data of a plain file", NEEDS_SQLITE
   assert.deepEqual((await db.run("PRAGMA temp.user_version")).arrays, [[0]]);
 });
 
-test("a failed migration keeps only what it has committed, says so, and stays due", NEEDS_SQLITE, async (t) => {
+test("a failed migration keeps only what it has committed, says so, and stays due", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
   for (const up of [
     `${NOTE}; COMMIT now`,
@@ -138,7 +138,7 @@ test("a failed migration keeps only what it has committed, says so, and stays du
   assert.deepEqual(await db.migrate([{ name: "m", up: NOTE }]), ["m"]);
 });
 
-test("a migration commits nothing more once another process has recorded it", NEEDS_SQLITE, async (t) => {
+test("a migration commits nothing more once another process has recorded it", async (t) => {
   const [db, other] = (await startReplicas(t, SCHEMA)).replicas;
   async function up(tx) {
     await tx.exec(`COMMIT; BEGIN; ${NOTE}`);
@@ -149,7 +149,7 @@ test("a migration commits nothing more once another process has recorded it", NE
   assert.equal(await noteCount(db), 0);
 });
 
-test("a migration that conflicts before its first commit runs again", NEEDS_SQLITE, async (t) => {
+test("a migration that conflicts before its first commit runs again", async (t) => {
   const [db, other] = (await startReplicas(t, SCHEMA)).replicas;
   const seen: number[] = [];
   async function up(tx) {

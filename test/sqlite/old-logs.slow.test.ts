@@ -6,7 +6,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { sqliteStore } from "quorate/sqlite";
-import { NEEDS_SQLITE } from "./stores.ts";
 
 function start(t) {
   const root = fs.mkdtempSync(join(tmpdir(), "quorate-sqlite-"));
@@ -31,7 +30,7 @@ function start(t) {
 const CREATE = [["CREATE TABLE t (id INTEGER PRIMARY KEY, data)"]];
 const insert = (id: number, bytes = 0) => ["INSERT INTO t VALUES (?, zeroblob(?))", id, bytes];
 
-test("a refused or failed command changes nothing, and leaves its batch and the position intact", NEEDS_SQLITE, (t) => {
+test("a refused or failed command changes nothing, and leaves its batch and the position intact", (t) => {
   const open = start(t);
   const store = open("a");
   store.batch("1@1", CREATE, [insert(0)]);
@@ -79,32 +78,28 @@ test("a refused or failed command changes nothing, and leaves its batch and the 
   assert.deepEqual(restarted.ids(), [...Array(2 * cases.length + 1).keys()]);
 });
 
-test(
-  "a snapshot has nothing that was applied after its first chunk, and fails if a load overtakes it",
-  NEEDS_SQLITE,
-  async (t) => {
-    const open = start(t);
-    const [source, target] = [open("a"), open("b")];
-    source.batch("1@1", CREATE, [insert(1, 600_000)]);
-    const chunks = [];
-    for (const chunk of source.save()) {
-      chunks.push(Buffer.from(chunk));
-      // This is enough for an automatic checkpoint.
-      if (chunks.length === 1) source.batch("2@2", [["UPDATE t SET data = hex(data)"], insert(2, 5_000_000)]);
-    }
-    assert.ok(Buffer.concat(chunks).length < 700_000);
-    await target.load(chunks);
-    assert.equal(target.query("SELECT id FROM t WHERE data = zeroblob(600000)").length, 1);
-    assert.deepEqual(target.ids(), [1]);
+test("a snapshot has nothing that was applied after its first chunk, and fails if a load overtakes it", async (t) => {
+  const open = start(t);
+  const [source, target] = [open("a"), open("b")];
+  source.batch("1@1", CREATE, [insert(1, 600_000)]);
+  const chunks = [];
+  for (const chunk of source.save()) {
+    chunks.push(Buffer.from(chunk));
+    // This is enough for an automatic checkpoint.
+    if (chunks.length === 1) source.batch("2@2", [["UPDATE t SET data = hex(data)"], insert(2, 5_000_000)]);
+  }
+  assert.ok(Buffer.concat(chunks).length < 700_000);
+  await target.load(chunks);
+  assert.equal(target.query("SELECT id FROM t WHERE data = zeroblob(600000)").length, 1);
+  assert.deepEqual(target.ids(), [1]);
 
-    const overtaken = source.save();
-    overtaken.next();
-    await source.load(chunks);
-    assert.throws(() => overtaken.next(), /replaced/u);
-  },
-);
+  const overtaken = source.save();
+  overtaken.next();
+  await source.load(chunks);
+  assert.throws(() => overtaken.next(), /replaced/u);
+});
 
-test("a crash at any step of a load leaves the old database or the new one", NEEDS_SQLITE, async (t) => {
+test("a crash at any step of a load leaves the old database or the new one", async (t) => {
   const open = start(t);
   const [source, target] = [open("a"), open("b")];
   source.batch("2@2", CREATE, [insert(2, 300_000)]);

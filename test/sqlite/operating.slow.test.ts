@@ -7,9 +7,9 @@ import { test } from "node:test";
 import { connect, startTestCluster } from "quorate";
 import { replicateSqlite, sqlCommand, sqliteStore } from "quorate/sqlite";
 import { exampleFolder, examplesOf, runExample } from "../docs/run-examples.ts";
-import { NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { storesOf } from "./stores.ts";
 
-test("a running database", NEEDS_SQLITE, async (t) => {
+test("a running database", async (t) => {
   await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
   await using folder = exampleFolder();
   await using q = connect(cluster.endpoints);
@@ -61,7 +61,7 @@ test("a running database", NEEDS_SQLITE, async (t) => {
   });
 });
 
-test("a warning names the statement of a slow command, but not its values", NEEDS_SQLITE, (t) => {
+test("a warning names the statement of a slow command, but not its values", (t) => {
   const store = storesOf(t)("slow.db");
   let nowMs = 0;
   t.mock.method(performance, "now", () => (nowMs += 2_000));
@@ -69,7 +69,7 @@ test("a warning names the statement of a slow command, but not its values", NEED
   assert.match(store.warnings.join(), /at entry 1 has blocked this process.*: SELECT length\(\?\)$/u);
 });
 
-test("a store regains the lock that a copy of its file has dropped", NEEDS_SQLITE, async (t) => {
+test("a store regains the lock that a copy of its file has dropped", async (t) => {
   const open = storesOf(t);
   const [store, fresh] = [open("copied.db"), open("fresh.db")];
   const program =

@@ -3,11 +3,11 @@
  * in the order of the calls if they used one handle, and otherwise in that of the log.
  */
 import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { sampleRows } from "../abridged.ts";
 import { assertCoverage, seededRandom } from "../seeded-random.ts";
 import { type Handle, ORMS } from "./orm-handles.ts";
-import { DatabaseSync, NEEDS_SQLITE } from "./stores.ts";
 import { startReplicas } from "./virtual-replicas.ts";
 
 const SCHEMA = `CREATE TABLE owners (id INTEGER PRIMARY KEY, name UNIQUE, cents CHECK (cents >= 0));
@@ -144,7 +144,7 @@ async function traceOf(handle: Handle, call: Call, hooks = {}): Promise<unknown[
 
 for (const [name, { onReplica, onFile }] of Object.entries(ORMS))
   for (const seed of sampleRows([1, 2, 3]))
-    test(`programs of ${name} give the results, data and runs of a plain file (${seed})`, NEEDS_SQLITE, async (t) => {
+    test(`programs of ${name} give the results, data and runs of a plain file (${seed})`, async (t) => {
       const { replicas, world } = await startReplicas(t, SCHEMA);
       const file = new DatabaseSync(":memory:");
       t.after(() => file.close());

@@ -8,7 +8,6 @@ import { connect, startTestCluster } from "quorate";
 import { replicateSqlite, sqliteStore } from "quorate/sqlite";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { finished } from "../quorate/command.ts";
-import { NEEDS_SQLITE } from "./stores.ts";
 
 const SHOPS = fileURLToPath(new URL("shops", import.meta.url));
 
@@ -18,7 +17,7 @@ async function succeed(program: string, ...args: string[]) {
 }
 
 for (const orm of ["drizzle", "kysely"]) {
-  test(`a shop on ${orm} moves from a plain file to three processes that start together`, NEEDS_SQLITE, async () => {
+  test(`a shop on ${orm} moves from a plain file to three processes that start together`, async () => {
     await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
     await using folder = exampleFolder();
     await using q = connect(cluster.endpoints);

@@ -1,17 +1,18 @@
 import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import * as fc from "fast-check";
 import { Kysely, sql, SqliteDialect } from "kysely";
 import { drizzleMigrator, kyselyDialect, openDrizzle, sqlCommand } from "../../packages/sqlite/src/index.ts";
-import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { storesOf } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const SCHEMA = "CREATE TABLE users (id, phone); INSERT INTO users VALUES (1, '555')";
 const BAD_OPTION = { code: "BAD_OPTION", outcome: "not-applied" };
 const phoneOf = (db) => firstValue(db, "SELECT phone FROM users");
 
-test("SQL is refused exactly if SQLite would bind NULL to one of its parameters", NEEDS_SQLITE, async () => {
+test("SQL is refused exactly if SQLite would bind NULL to one of its parameters", async () => {
   const plain = new DatabaseSync(":memory:");
   const parameter = fc.constantFrom("?", "?", "?1", "?2", "?4", ":a", ":A", "@b", "$c", "#d", "$é", "$e::f(g)", "$7");
   const decoy = fc.constantFrom(
@@ -47,7 +48,7 @@ test("SQL is refused exactly if SQLite would bind NULL to one of its parameters"
   assert.equal(verdicts.size, 2);
 });
 
-test("no call, read, transaction or migration turns a missing value into NULL", NEEDS_SQLITE, async (t) => {
+test("no call, read, transaction or migration turns a missing value into NULL", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
   const { index } = await db.client.log("db").end();
   const rows = [
@@ -84,61 +85,53 @@ test("no call, read, transaction or migration turns a missing value into NULL", 
   assert.equal(await phoneOf(db), null);
 });
 
-test(
-  "the methods of a database and its adapters refuse unknown options and surplus arguments",
-  NEEDS_SQLITE,
-  async (t) => {
-    const [db] = (await startReplicas(t, SCHEMA)).replicas;
-    const DELETE = "DELETE FROM users";
-    const rows = [
-      { call: db.run, values: [DELETE, [], {}] },
-      { call: db.exec, values: [DELETE, {}] },
-      { call: db.transaction, values: [[[DELETE]], {}] },
-      { call: db.transaction, values: [(tx) => tx.run(DELETE), {}] },
-      { call: (...values) => db.transaction((tx) => tx.run(...values)), values: [DELETE, [], undefined] },
-      { call: db.read, values: ["SELECT 1", [], {}] },
-      { call: db.readLocal, values: ["SELECT 1", [], undefined] },
-      { call: db.migrate, values: [[{ name: "a", up: DELETE }], {}] },
-      { call: db.close, values: [undefined] },
-      { call: openDrizzle, values: [db, drizzle, {}] },
-      { call: kyselyDialect, values: [db, SqliteDialect, {}] },
-      { call: drizzleMigrator, values: [db, undefined] },
-    ];
-    for (const [row, { call, values }] of rows.entries())
-      for (const given of [values.slice(0, -1), values])
-        await assert.rejects(
-          async () => call(...given, { dryRun: true }),
-          { ...BAD_OPTION, message: /dryRun/u },
-          `row ${row}`,
-        );
-    assert.equal(await phoneOf(db), "555");
-  },
-);
+test("the methods of a database and its adapters refuse unknown options and surplus arguments", async (t) => {
+  const [db] = (await startReplicas(t, SCHEMA)).replicas;
+  const DELETE = "DELETE FROM users";
+  const rows = [
+    { call: db.run, values: [DELETE, [], {}] },
+    { call: db.exec, values: [DELETE, {}] },
+    { call: db.transaction, values: [[[DELETE]], {}] },
+    { call: db.transaction, values: [(tx) => tx.run(DELETE), {}] },
+    { call: (...values) => db.transaction((tx) => tx.run(...values)), values: [DELETE, [], undefined] },
+    { call: db.read, values: ["SELECT 1", [], {}] },
+    { call: db.readLocal, values: ["SELECT 1", [], undefined] },
+    { call: db.migrate, values: [[{ name: "a", up: DELETE }], {}] },
+    { call: db.close, values: [undefined] },
+    { call: openDrizzle, values: [db, drizzle, {}] },
+    { call: kyselyDialect, values: [db, SqliteDialect, {}] },
+    { call: drizzleMigrator, values: [db, undefined] },
+  ];
+  for (const [row, { call, values }] of rows.entries())
+    for (const given of [values.slice(0, -1), values])
+      await assert.rejects(
+        async () => call(...given, { dryRun: true }),
+        { ...BAD_OPTION, message: /dryRun/u },
+        `row ${row}`,
+      );
+  assert.equal(await phoneOf(db), "555");
+});
 
-test("a migration with an unknown field is refused", NEEDS_SQLITE, async (t) => {
+test("a migration with an unknown field is refused", async (t) => {
   const [db] = (await startReplicas(t, SCHEMA)).replicas;
   const migration = { name: "a", up: "DELETE FROM users", foreignKeys: false };
   await assert.rejects(db.migrate([migration]), { ...BAD_OPTION, message: /foreignKeys/u });
 });
 
-test(
-  "the ORMs skip an undefined field, refuse a missing parameter, and store NaN as a file does",
-  NEEDS_SQLITE,
-  async (t) => {
-    const [db] = (await startReplicas(t, SCHEMA)).replicas;
-    const kysely = new Kysely({ dialect: kyselyDialect(db, SqliteDialect) });
-    await kysely.updateTable("users").set({ id: 2, phone: undefined }).execute();
-    await assert.rejects(sql`UPDATE users SET phone = ${undefined}`.execute(kysely), BAD_OPTION);
-    await assert.rejects(sql`UPDATE users SET phone = ?`.execute(kysely), BAD_OPTION);
-    const raw = openDrizzle(db, drizzle).run("UPDATE users SET phone = :phone").execute();
-    await assert.rejects(raw, (error) => error.cause.code === "BAD_OPTION");
-    assert.equal(await phoneOf(db), "555");
-    await kysely.transaction().execute((tx) => tx.updateTable("users").set({ phone: NaN }).execute());
-    assert.equal(await phoneOf(db), null);
-  },
-);
+test("the ORMs skip an undefined field, refuse a missing parameter, and store NaN as a file does", async (t) => {
+  const [db] = (await startReplicas(t, SCHEMA)).replicas;
+  const kysely = new Kysely({ dialect: kyselyDialect(db, SqliteDialect) });
+  await kysely.updateTable("users").set({ id: 2, phone: undefined }).execute();
+  await assert.rejects(sql`UPDATE users SET phone = ${undefined}`.execute(kysely), BAD_OPTION);
+  await assert.rejects(sql`UPDATE users SET phone = ?`.execute(kysely), BAD_OPTION);
+  const raw = openDrizzle(db, drizzle).run("UPDATE users SET phone = :phone").execute();
+  await assert.rejects(raw, (error) => error.cause.code === "BAD_OPTION");
+  assert.equal(await phoneOf(db), "555");
+  await kysely.transaction().execute((tx) => tx.updateTable("users").set({ phone: NaN }).execute());
+  assert.equal(await phoneOf(db), null);
+});
 
-test("a stored command still binds NULL for a missing value and for NaN", NEEDS_SQLITE, (t) => {
+test("a stored command still binds NULL for a missing value and for NaN", (t) => {
   const store = storesOf(t)("a.db");
   const [{ results }] = store.batch({ ...sqlCommand([]), sql: [["SELECT ?, ?, :a", [NaN]]] });
   assert.deepEqual(results[0].arrays, [[null, null, null]]);

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { STORE_VERSIONS } from "@quorate/sdk";
 import { sqlCommand } from "quorate/sqlite";
 import { assertCoverage, seededRandom } from "../seeded-random.ts";
-import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { storesOf } from "./stores.ts";
 import { startReplicas } from "./virtual-replicas.ts";
 
 const VALUES = [
@@ -101,92 +102,88 @@ function runPlain(file: string, { statements, options: { foreignKeys = true } })
   }
 }
 
-test(
-  "random programs give the answers of plain SQLite, and equal digests however they are batched",
-  NEEDS_SQLITE,
-  async (t) => {
-    const open = storesOf(t);
-    const answers = new Set<string>();
-    for (let round = 0; round < 6; round++) {
-      const random = seededRandom(round);
-      const readAll = ["t", "u", "w", "f"].map((table) => [`SELECT * FROM ${table}`]);
-      const calls = [
-        { statements: SCHEMA.map((sql) => [sql]), options: {} },
-        ...drawCalls(random, 200),
-        { statements: readAll, options: {} },
-      ];
-      const firstAnswers = new Map();
-      const commands = calls.map(({ statements, options }) => sqlCommand(statements, options));
-      const steady = open(`steady-${round}.db`);
-      const results = steady.batch(...commands);
-      const witness = open(`witness-${round}.db`);
-      const outcomes = commands.map((command, index) => {
-        witness[STORE_VERSIONS].planNext(
-          index % 2 === 0 ? { kind: "hash" } : { kind: "sample", isAffordable: () => true },
-        );
-        assert.deepEqual(witness.batch(command), [results[index]]);
-        return witness[STORE_VERSIONS].lastOutcome();
-      });
-      assert.equal(await witness.digest(), await steady.digest(), "hashing changes nothing");
-      assert.deepEqual(
-        calls.filter((_call, index) => outcomes[index] === null),
-        [],
-        "each call has an outcome",
-      );
-      for (const [index, { error, results: each }] of results.entries()) {
-        const answer = error ?? each.map(({ arrays, changes, lastInsertRowid }) => [arrays, changes, lastInsertRowid]);
-        const { statements, options } = calls[index];
-        assert.deepEqual(
-          answer,
-          firstAnswers.get(options.idempotencyKey) ?? runPlain(`${open.folder}/plain-${round}.db`, calls[index]),
-          `${statements.join("; ")} with ${JSON.stringify(options)}`,
-        );
-        if (firstAnswers.has(options.idempotencyKey)) answers.add("repeated");
-        if (error !== undefined) answers.add(`failed with ${Object.keys(options).join(" and ")}`);
-        else if (options.idempotencyKey !== undefined) firstAnswers.set(options.idempotencyKey, answer);
-        answers.add(error?.split(":")[0] ?? "done");
-      }
-
-      let restless = open(`restless-${round}.db`);
-      for (let done = 0; done < commands.length;) {
-        const batch = commands.slice(done, done + 1 + Math.floor(random() * 8));
-        if (typeof outcomes[done] === "string")
-          assert.equal(
-            restless[STORE_VERSIONS].rehearse(batch[0], "SQLite 3.99.0", outcomes[done]),
-            null,
-            calls[done].statements.join("; "),
-          );
-        assert.deepEqual(restless.batch(...batch), results.slice(done, (done += batch.length)));
-        restless.query("SELECT random(), date('now'), count(*) FROM f('fox')");
-        const event = random();
-        if (event < 0.1) {
-          const next = open(`loaded-${round}-${done}.db`);
-          await next.load(restless.save());
-          restless.close();
-          restless = next;
-        } else if (event < 0.3) {
-          restless.close();
-          restless.open();
-        }
-      }
-      assert.equal(await restless.digest(), await steady.digest());
-    }
-    const expected = [
-      "done",
-      "no",
-      "UNIQUE constraint failed",
-      "FOREIGN KEY constraint failed",
-      "repeated",
-      "failed with foreignKeys",
-      "failed with idempotencyKey",
-      "failed with foreignKeys and idempotencyKey",
+test("random programs give the answers of plain SQLite, and equal digests however they are batched", async (t) => {
+  const open = storesOf(t);
+  const answers = new Set<string>();
+  for (let round = 0; round < 6; round++) {
+    const random = seededRandom(round);
+    const readAll = ["t", "u", "w", "f"].map((table) => [`SELECT * FROM ${table}`]);
+    const calls = [
+      { statements: SCHEMA.map((sql) => [sql]), options: {} },
+      ...drawCalls(random, 200),
+      { statements: readAll, options: {} },
     ];
-    assertCoverage(
-      expected.every((answer) => answers.has(answer)),
-      [...answers].join(),
+    const firstAnswers = new Map();
+    const commands = calls.map(({ statements, options }) => sqlCommand(statements, options));
+    const steady = open(`steady-${round}.db`);
+    const results = steady.batch(...commands);
+    const witness = open(`witness-${round}.db`);
+    const outcomes = commands.map((command, index) => {
+      witness[STORE_VERSIONS].planNext(
+        index % 2 === 0 ? { kind: "hash" } : { kind: "sample", isAffordable: () => true },
+      );
+      assert.deepEqual(witness.batch(command), [results[index]]);
+      return witness[STORE_VERSIONS].lastOutcome();
+    });
+    assert.equal(await witness.digest(), await steady.digest(), "hashing changes nothing");
+    assert.deepEqual(
+      calls.filter((_call, index) => outcomes[index] === null),
+      [],
+      "each call has an outcome",
     );
-  },
-);
+    for (const [index, { error, results: each }] of results.entries()) {
+      const answer = error ?? each.map(({ arrays, changes, lastInsertRowid }) => [arrays, changes, lastInsertRowid]);
+      const { statements, options } = calls[index];
+      assert.deepEqual(
+        answer,
+        firstAnswers.get(options.idempotencyKey) ?? runPlain(`${open.folder}/plain-${round}.db`, calls[index]),
+        `${statements.join("; ")} with ${JSON.stringify(options)}`,
+      );
+      if (firstAnswers.has(options.idempotencyKey)) answers.add("repeated");
+      if (error !== undefined) answers.add(`failed with ${Object.keys(options).join(" and ")}`);
+      else if (options.idempotencyKey !== undefined) firstAnswers.set(options.idempotencyKey, answer);
+      answers.add(error?.split(":")[0] ?? "done");
+    }
+
+    let restless = open(`restless-${round}.db`);
+    for (let done = 0; done < commands.length;) {
+      const batch = commands.slice(done, done + 1 + Math.floor(random() * 8));
+      if (typeof outcomes[done] === "string")
+        assert.equal(
+          restless[STORE_VERSIONS].rehearse(batch[0], "SQLite 3.99.0", outcomes[done]),
+          null,
+          calls[done].statements.join("; "),
+        );
+      assert.deepEqual(restless.batch(...batch), results.slice(done, (done += batch.length)));
+      restless.query("SELECT random(), date('now'), count(*) FROM f('fox')");
+      const event = random();
+      if (event < 0.1) {
+        const next = open(`loaded-${round}-${done}.db`);
+        await next.load(restless.save());
+        restless.close();
+        restless = next;
+      } else if (event < 0.3) {
+        restless.close();
+        restless.open();
+      }
+    }
+    assert.equal(await restless.digest(), await steady.digest());
+  }
+  const expected = [
+    "done",
+    "no",
+    "UNIQUE constraint failed",
+    "FOREIGN KEY constraint failed",
+    "repeated",
+    "failed with foreignKeys",
+    "failed with idempotencyKey",
+    "failed with foreignKeys and idempotencyKey",
+  ];
+  assertCoverage(
+    expected.every((answer) => answers.has(answer)),
+    [...answers].join(),
+  );
+});
 
 /** Like a function that catches every error. Returns the answers, or the error that has ended the transaction. */
 function runPlainCatching(file: string, statements, foreignKeys: boolean) {
@@ -209,49 +206,43 @@ function runPlainCatching(file: string, statements, foreignKeys: boolean) {
   return answers.slice(0, -1);
 }
 
-test(
-  "random functions that are interrupted and catch errors give the answers of plain SQLite",
-  NEEDS_SQLITE,
-  async (t) => {
-    const { replicas, open } = await startReplicas(t, SCHEMA.join(";"));
-    const file = `${storesOf(t).folder}/plain.db`;
-    runPlainCatching(
-      file,
-      SCHEMA.map((sql) => [sql]),
-      true,
-    );
-    const random = seededRandom(1);
-    const outside = AsyncLocalStorage.snapshot();
-    const draw = () =>
-      random() < 0.2
-        ? [`${["SAVEPOINT", "ROLLBACK TO", "RELEASE"][Math.floor(3 * random())]} s`]
-        : drawStatement(random);
-    for (let round = 0; round < 150; round++) {
-      const at = round % 3;
-      if (random() < 0.1) replicas[at] = await replicas[at].close().then(() => open(replicas[at].name));
-      const statements = Array.from({ length: 8 }, draw);
-      const options = {
-        retry: false,
-        foreignKeys: random() < 0.8,
-        ...(random() < 0.3 && { idempotencyKey: `${round}`, request: statements }),
-      };
-      async function work(tx) {
-        const answers = [];
-        for (const [sql, values] of statements) {
-          // Another caller's entry needs the connection, so the transaction must replay its statements.
-          if (random() < 0.2) await outside(() => replicas[at].replica.call(sqlCommand([["SELECT random()"]])));
-          answers.push(
-            await tx.run(sql, values).then(
-              ({ arrays }) => arrays,
-              ({ message }) => message,
-            ),
-          );
-        }
-        return answers;
+test("random functions that are interrupted and catch errors give the answers of plain SQLite", async (t) => {
+  const { replicas, open } = await startReplicas(t, SCHEMA.join(";"));
+  const file = `${storesOf(t).folder}/plain.db`;
+  runPlainCatching(
+    file,
+    SCHEMA.map((sql) => [sql]),
+    true,
+  );
+  const random = seededRandom(1);
+  const outside = AsyncLocalStorage.snapshot();
+  const draw = () =>
+    random() < 0.2 ? [`${["SAVEPOINT", "ROLLBACK TO", "RELEASE"][Math.floor(3 * random())]} s`] : drawStatement(random);
+  for (let round = 0; round < 150; round++) {
+    const at = round % 3;
+    if (random() < 0.1) replicas[at] = await replicas[at].close().then(() => open(replicas[at].name));
+    const statements = Array.from({ length: 8 }, draw);
+    const options = {
+      retry: false,
+      foreignKeys: random() < 0.8,
+      ...(random() < 0.3 && { idempotencyKey: `${round}`, request: statements }),
+    };
+    async function work(tx) {
+      const answers = [];
+      for (const [sql, values] of statements) {
+        // Another caller's entry needs the connection, so the transaction must replay its statements.
+        if (random() < 0.2) await outside(() => replicas[at].replica.call(sqlCommand([["SELECT random()"]])));
+        answers.push(
+          await tx.run(sql, values).then(
+            ({ arrays }) => arrays,
+            ({ message }) => message,
+          ),
+        );
       }
-      const answer = await replicas[at].transaction(work, options).catch(({ message }) => message);
-      assert.deepEqual(answer, runPlainCatching(file, statements, options.foreignKeys), statements.join("; "));
+      return answers;
     }
-    assert.equal((await replicas[0].replica.compare()).agreeing.length, 2);
-  },
-);
+    const answer = await replicas[at].transaction(work, options).catch(({ message }) => message);
+    assert.deepEqual(answer, runPlainCatching(file, statements, options.foreignKeys), statements.join("; "));
+  }
+  assert.equal((await replicas[0].replica.compare()).agreeing.length, 2);
+});

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { connect, createNode, freePorts } from "quorate";
 import { replicateSqlite } from "quorate/sqlite";
@@ -9,11 +10,10 @@ import { exampleFolder } from "../docs/run-examples.ts";
 import { quorate } from "../quorate/command.ts";
 import { listStore } from "../sdk/logs/list-store.ts";
 import { until } from "../server/embedded-cluster.ts";
-import { DatabaseSync, NEEDS_SQLITE } from "./stores.ts";
 
 const QUIET = { onWarning: () => undefined };
 
-test("a replica that may only read rebuilds a touched file, and halts if it is outvoted", NEEDS_SQLITE, async () => {
+test("a replica that may only read rebuilds a touched file, and halts if it is outvoted", async () => {
   await using folder = exampleFolder();
   const at = (name: string) => join(folder.path, name);
   const tokens = at("tokens.json");

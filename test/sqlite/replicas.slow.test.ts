@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { connect, startTestCluster } from "quorate";
 import { replicateSqlite } from "quorate/sqlite";
 import { exampleFolder, examplesOf, runExample } from "../docs/run-examples.ts";
-import { DatabaseSync, NEEDS_SQLITE } from "./stores.ts";
 
-test("the manual's programs print what they say, and replicas of a seeded file agree", NEEDS_SQLITE, async () => {
+test("the manual's programs print what they say, and replicas of a seeded file agree", async () => {
   await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
   await using folder = exampleFolder();
   await using q = connect(cluster.endpoints);

@@ -3,9 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { sqlCommand, sqliteStore } from "quorate/sqlite";
 
-export const DatabaseSync = process.getBuiltinModule("node:sqlite")?.DatabaseSync;
-export const NEEDS_SQLITE = { skip: DatabaseSync?.prototype.setAuthorizer === undefined && "needs Node 24.10" };
-
 /** Returns a function that opens a store without a cluster, in a folder that lasts as long as the test. */
 export function storesOf(t) {
   const folder = mkdtempSync(join(tmpdir(), "quorate-sqlite-"));

@@ -2,7 +2,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { storeSuite } from "quorate/machine/suite";
 import { sqlCommand, sqliteStore } from "quorate/sqlite";
-import { NEEDS_SQLITE } from "./stores.ts";
 
 const CREATE =
   "CREATE TABLE IF NOT EXISTS t (key UNIQUE, at DEFAULT CURRENT_TIMESTAMP, noise DEFAULT (randomblob(4000)))";
@@ -14,4 +13,4 @@ function command(random: () => number) {
 }
 
 for (const { name, run } of storeSuite((folder) => sqliteStore(join(folder, "a.db")), { command, runs: 2 }))
-  test(name, NEEDS_SQLITE, run);
+  test(name, run);

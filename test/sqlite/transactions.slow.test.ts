@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { StoreOperator } from "@quorate/sdk";
 import { sqlCommand } from "../../packages/sqlite/src/index.ts";
 import { Executor } from "../../packages/sqlite/src/commands/executor.ts";
-import { NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { storesOf } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const BANK = `CREATE TABLE accounts (id INTEGER PRIMARY KEY, cents INTEGER CHECK (cents >= 0)); INSERT INTO accounts VALUES (1, 0);
@@ -37,33 +37,29 @@ function hang(db, options = {}) {
   });
 }
 
-test(
-  "a new call is refused unless its transactions and savepoints pair up, and an old one replays",
-  NEEDS_SQLITE,
-  async (t) => {
-    const [db] = (await startReplicas(t, BANK)).replicas;
-    for (const script of [
-      "BEGIN",
-      "/* x */ end",
-      "ROLLBACK",
-      `BEGIN; ${ADD}`,
-      `${ADD}; COMMIT`,
-      "BEGIN; BEGIN; COMMIT",
-      "RELEASE a",
-      "SAVEPOINT a; ROLLBACK TO a",
-      "SAVEPOINT a; SAVEPOINT a; RELEASE a",
-      "BEGIN; SELECT '; COMMIT' -- ; COMMIT",
-    ])
-      await assert.rejects(db.exec(script), REFUSED, script);
-    await assert.rejects(db.run("SAVEPOINT a"), REFUSED);
-    await db.exec(`BEGIN; SAVEPOINT a; ${ADD}; END; SAVEPOINT "B"; SAVEPOINT c; RELEASE [b];
+test("a new call is refused unless its transactions and savepoints pair up, and an old one replays", async (t) => {
+  const [db] = (await startReplicas(t, BANK)).replicas;
+  for (const script of [
+    "BEGIN",
+    "/* x */ end",
+    "ROLLBACK",
+    `BEGIN; ${ADD}`,
+    `${ADD}; COMMIT`,
+    "BEGIN; BEGIN; COMMIT",
+    "RELEASE a",
+    "SAVEPOINT a; ROLLBACK TO a",
+    "SAVEPOINT a; SAVEPOINT a; RELEASE a",
+    "BEGIN; SELECT '; COMMIT' -- ; COMMIT",
+  ])
+    await assert.rejects(db.exec(script), REFUSED, script);
+  await assert.rejects(db.run("SAVEPOINT a"), REFUSED);
+  await db.exec(`BEGIN; SAVEPOINT a; ${ADD}; END; SAVEPOINT "B"; SAVEPOINT c; RELEASE [b];
     CREATE TRIGGER t AFTER INSERT ON notes BEGIN SELECT CASE WHEN 1 THEN 2 END; SELECT 'begin'; END;`);
-    assert.equal(await balance(db), 1);
-    assert.equal(storesOf(t)("old.db").script("BEGIN").error, undefined);
-  },
-);
+  assert.equal(await balance(db), 1);
+  assert.equal(storesOf(t)("old.db").script("BEGIN").error, undefined);
+});
 
-test("twelve callers on one row all succeed within a few runs", NEEDS_SQLITE, async (t) => {
+test("twelve callers on one row all succeed within a few runs", async (t) => {
   const { replicas } = await startReplicas(t, BANK);
   const seen = new Set();
   await Promise.all(
@@ -78,28 +74,24 @@ test("twelve callers on one row all succeed within a few runs", NEEDS_SQLITE, as
   assert.deepEqual(await Promise.all(replicas.map(balance)), [60, 60, 60]);
 });
 
-test(
-  "a waiting function hides its rows, stops no write, and commits the values that it has seen",
-  NEEDS_SQLITE,
-  async (t) => {
-    const [db, other] = (await startReplicas(t, BANK)).replicas;
-    const outside = AsyncLocalStorage.snapshot();
-    let runs = 0;
-    const seen = await db.transaction(async (tx) => {
-      runs += 1;
-      await tx.run("INSERT INTO notes (text) VALUES (random() || datetime('subsec'))");
-      assert.deepEqual([await notes(db), await notes(other)], [[], []]);
-      assert.deepEqual((await db.replica.compare()).differing, []);
-      await other.run(ADD);
-      await outside(() => db.run("INSERT INTO accounts VALUES (7, 0)"));
-      await tx.run("INSERT INTO notes (text) VALUES (last_insert_rowid())");
-      return notes(tx);
-    });
-    assert.deepEqual({ runs, rowid: seen[1], stored: await notes(other) }, { runs: 1, rowid: 1, stored: seen });
-  },
-);
+test("a waiting function hides its rows, stops no write, and commits the values that it has seen", async (t) => {
+  const [db, other] = (await startReplicas(t, BANK)).replicas;
+  const outside = AsyncLocalStorage.snapshot();
+  let runs = 0;
+  const seen = await db.transaction(async (tx) => {
+    runs += 1;
+    await tx.run("INSERT INTO notes (text) VALUES (random() || datetime('subsec'))");
+    assert.deepEqual([await notes(db), await notes(other)], [[], []]);
+    assert.deepEqual((await db.replica.compare()).differing, []);
+    await other.run(ADD);
+    await outside(() => db.run("INSERT INTO accounts VALUES (7, 0)"));
+    await tx.run("INSERT INTO notes (text) VALUES (last_insert_rowid())");
+    return notes(tx);
+  });
+  assert.deepEqual({ runs, rowid: seen[1], stored: await notes(other) }, { runs: 1, rowid: 1, stored: seen });
+});
 
-test("caught errors, savepoints and deferred constraints work as in SQLite", NEEDS_SQLITE, async (t) => {
+test("caught errors, savepoints and deferred constraints work as in SQLite", async (t) => {
   const [db, other] = (await startReplicas(t, BANK)).replicas;
   await db.transaction(async (tx) => {
     await tx.run("INSERT INTO notes VALUES ('a', 2)");
@@ -127,7 +119,7 @@ test("caught errors, savepoints and deferred constraints work as in SQLite", NEE
   for (const each of [db, other]) assert.deepEqual([await notes(each), await balance(each)], [["a", "kept"], 0]);
 });
 
-test("a function that reads or throws appends nothing, and never sees two states", NEEDS_SQLITE, async (t) => {
+test("a function that reads or throws appends nothing, and never sees two states", async (t) => {
   const [db, other] = (await startReplicas(t, BANK)).replicas;
   const end = await db.client.log("db").end();
   const late = await db.transaction(async (tx) => ((await balance(tx)) === 0 ? tx : null));
@@ -147,7 +139,7 @@ test("a function that reads or throws appends nothing, and never sees two states
   await assert.rejects(once, { ...REFUSED, detail: { sqliteCode: 517 } });
 });
 
-test("all transactions with one idempotency key return the first result", NEEDS_SQLITE, async (t) => {
+test("all transactions with one idempotency key return the first result", async (t) => {
   const { replicas } = await startReplicas(t, BANK);
   const [[db], key] = [replicas, { idempotencyKey: "k", request: "deposit" }];
   const work = (name) => async (tx) => ({
@@ -166,7 +158,7 @@ test("all transactions with one idempotency key return the first result", NEEDS_
   assert.equal(await balance(db), 1);
 });
 
-test("an idempotency key needs a request, and is refused for another one", NEEDS_SQLITE, async (t) => {
+test("an idempotency key needs a request, and is refused for another one", async (t) => {
   const { replicas } = await startReplicas(t, BANK);
   const [db] = replicas;
   await assert.rejects(db.transaction(deposit, { idempotencyKey: "k" }), { code: "BAD_OPTION", message: /request/u });
@@ -188,7 +180,7 @@ test("an idempotency key needs a request, and is refused for another one", NEEDS
   assert.equal(await repeat("refund"), 1, "a result that 0.8.0 has stored matches every request");
 });
 
-test("a failed transaction leaves its key free, and distinct keys do not conflict", NEEDS_SQLITE, async (t) => {
+test("a failed transaction leaves its key free, and distinct keys do not conflict", async (t) => {
   const { replicas } = await startReplicas(t, BANK);
   const overdraw = (tx) => tx.run("UPDATE accounts SET cents = -1");
   await assert.rejects(replicas[0].transaction(overdraw, { idempotencyKey: "0", request: "overdraw" }), REFUSED);
@@ -198,7 +190,7 @@ test("a failed transaction leaves its key free, and distinct keys do not conflic
   assert.deepEqual([runs, await balance(replicas[0])], [3, 3]);
 });
 
-test("plain writes neither starve a slow transaction, nor make a long one quadratic", NEEDS_SQLITE, async (t) => {
+test("plain writes neither starve a slow transaction, nor make a long one quadratic", async (t) => {
   const { replicas, world } = await startReplicas(t, BANK);
   let [isDone, writes] = [false, 0];
   const writers = replicas.map(async (db) => {
@@ -215,7 +207,7 @@ test("plain writes neither starve a slow transaction, nor make a long one quadra
   assert.equal(await balance(replicas[1]), writes + 1);
 });
 
-test("a holder that hangs, is aborted, closes or is cut off lets the others go on", NEEDS_SQLITE, async (t) => {
+test("a holder that hangs, is aborted, closes or is cut off lets the others go on", async (t) => {
   const {
     replicas: [db, other, third],
     world,
@@ -250,7 +242,7 @@ test("a holder that hangs, is aborted, closes or is cut off lets the others go o
   assert.equal(await other.transaction(deposit, { timeoutMs: 5000 }), 3);
 });
 
-test("each migration runs once and entirely, and keeps foreign keys whole", NEEDS_SQLITE, async (t) => {
+test("each migration runs once and entirely, and keeps foreign keys whole", async (t) => {
   const { replicas } = await startReplicas(t, `${BANK}; INSERT INTO notes VALUES ('a', 1)`);
   const [db] = replicas;
   const rebuild = `PRAGMA foreign_keys = OFF; BEGIN; CREATE TABLE next (id INTEGER PRIMARY KEY, cents); INSERT INTO next SELECT id, cents * 100 FROM accounts;
@@ -272,7 +264,7 @@ test("each migration runs once and entirely, and keeps foreign keys whole", NEED
   assert.deepEqual(await notes(db), []);
 });
 
-test("a transaction goes on after its replica has loaded a snapshot", NEEDS_SQLITE, async (t) => {
+test("a transaction goes on after its replica has loaded a snapshot", async (t) => {
   const {
     replicas: [db, other],
     world,
@@ -294,7 +286,7 @@ test("a transaction goes on after its replica has loaded a snapshot", NEEDS_SQLI
   assert.deepEqual([await balance(db), await balance(other)], [2, 2]);
 });
 
-test("a commit without an answer has an unknown outcome, and its key settles it", NEEDS_SQLITE, async (t) => {
+test("a commit without an answer has an unknown outcome, and its key settles it", async (t) => {
   const {
     replicas: [db, other],
     world,
@@ -310,7 +302,7 @@ test("a commit without an answer has an unknown outcome, and its key settles it"
   assert.deepEqual([await other.transaction(deposit, options), await balance(other)], [2, 2]);
 });
 
-test("the holder keeps its turn through a stall of all replicas", NEEDS_SQLITE, async (t) => {
+test("the holder keeps its turn through a stall of all replicas", async (t) => {
   const {
     replicas: [db, other],
     world,
@@ -328,7 +320,7 @@ test("the holder keeps its turn through a stall of all replicas", NEEDS_SQLITE, 
   assert.deepEqual([await db.transaction((tx) => deposit(tx, stall), { retry: false }), await waiting], [1, 2]);
 });
 
-test("a write through db within its own transaction is refused, and other callers go on", NEEDS_SQLITE, async (t) => {
+test("a write through db within its own transaction is refused, and other callers go on", async (t) => {
   const {
     replicas: [db],
     world,
@@ -365,7 +357,7 @@ test("a write through db within its own transaction is refused, and other caller
   assert.deepEqual([await balance(db), (await notes(db)).length], [2, 4]);
 });
 
-test("a statement that relies on an ignored PRAGMA foreign_keys = ON is refused", NEEDS_SQLITE, async (t) => {
+test("a statement that relies on an ignored PRAGMA foreign_keys = ON is refused", async (t) => {
   const [db] = (await startReplicas(t, `${BANK}; INSERT INTO notes VALUES ('a', 1)`)).replicas;
   const [on, off] = ["PRAGMA foreign_keys = ON", "PRAGMA foreign_keys = OFF"];
   // It leaves no orphan, but gives the note to another account.
@@ -390,7 +382,7 @@ test("a statement that relies on an ignored PRAGMA foreign_keys = ON is refused"
   assert.deepEqual(await notes(db), []);
 });
 
-test("an appended command that fails is reported, and outlasts the replicas in the status", NEEDS_SQLITE, async (t) => {
+test("an appended command that fails is reported, and outlasts the replicas in the status", async (t) => {
   const { replicas, warnings } = await startReplicas(t, BANK);
   const [db] = replicas;
   const log = db.client.log("db");

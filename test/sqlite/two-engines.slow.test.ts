@@ -1,4 +1,7 @@
-/** Two real versions of SQLite. `QUORATE_OLD_SQLITE_NODE` names a Node from 24.10 on whose SQLite is older than 3.52. */
+/**
+ * Two real versions of SQLite, as during an upgrade. One replica is of 0.8.0, and runs on `QUORATE_OLD_SQLITE_NODE`: a
+ * Node 24 from 24.10 on whose SQLite is older than 3.52.
+ */
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
@@ -6,11 +9,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startTestCluster } from "quorate";
+import { NINTH_RELEASE, useRelease, withoutHistory } from "../compat/releases.ts";
 import { exampleFolder } from "../docs/run-examples.ts";
-import { NEEDS_SQLITE } from "./stores.ts";
 
 const OLD_NODE = process.env["QUORATE_OLD_SQLITE_NODE"];
-const skip = NEEDS_SQLITE.skip || (OLD_NODE === undefined && "needs QUORATE_OLD_SQLITE_NODE");
+const skip = OLD_NODE === undefined ? "needs QUORATE_OLD_SQLITE_NODE" : withoutHistory(NINTH_RELEASE);
 
 const REPLICA = `import { connect } from "quorate";
   import { replicateSqlite } from "quorate/sqlite";
@@ -36,10 +39,14 @@ const HARMLESS = [
 test("replicas with two versions load a snapshot exactly where a call stores other data", { skip }, async () => {
   await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
   await using folder = exampleFolder();
-  const program = join(folder.path, "replica.mjs");
-  writeFileSync(program, REPLICA);
-  function start(execPath: string, file: string) {
-    const child = fork(program, [JSON.stringify(cluster.endpoints), join(folder.path, file)], {
+  const oldProject = join(folder.path, "old");
+  useRelease(NINTH_RELEASE, oldProject);
+  // Without a manifest of its own, the name "quorate" could refer to the package around the project.
+  writeFileSync(join(oldProject, "package.json"), "{}");
+  function start(execPath: string, project: string) {
+    const program = join(project, "replica.mjs");
+    writeFileSync(program, REPLICA);
+    const child = fork(program, [JSON.stringify(cluster.endpoints), join(project, "shop.db")], {
       execPath,
       execArgv: ["--no-warnings"],
     });
@@ -59,9 +66,9 @@ test("replicas with two versions load a snapshot exactly where a call stores oth
     }
     return Object.assign(ask, { kill, [Symbol.asyncDispose]: kill });
   }
-  await using old = start(OLD_NODE, "old.db");
+  await using old = start(OLD_NODE, oldProject);
   await old("state");
-  await using fresh = start(process.execPath, "fresh.db");
+  await using fresh = start(process.execPath, folder.path);
   await fresh("exec", SCHEMA);
   for (const sql of HARMLESS) for (const caller of [fresh, old]) await caller("exec", sql);
   await assert.rejects(old("run", "UPDATE items SET doc = json_array_insert('[]', '$[0]', 1)"), /no such function/u);
@@ -76,10 +83,7 @@ test("replicas with two versions load a snapshot exactly where a call stores oth
     assert.equal((await other("state")).loads, 1);
   }
   await fresh("run", "UPDATE keyless SET line = 'Ann' || char(0) || 'Lee'");
-  const lines = await old("read", "SELECT DISTINCT line FROM keyless; -- all").catch((error) => error);
-  if (lines instanceof Error) assert.match(lines.message, /NUL.*AS BLOB/u);
-  else assert.deepEqual(lines.rows, [{ line: "Ann\0Lee" }]);
-  await old("read", "SELECT CAST(line AS BLOB), 'whole' FROM keyless");
+  assert.deepEqual((await fresh("read", "SELECT DISTINCT line FROM keyless")).rows, [{ line: "Ann\0Lee" }]);
   assert.equal((await old("compare")).agreeing.length, 1);
 
   await assert.rejects(fresh("run", "UPDTE items SET price = 2"), /syntax error/u);

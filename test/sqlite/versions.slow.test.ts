@@ -1,11 +1,12 @@
 /** Real files in a virtual cluster. A process has one SQLite, so other versions are played by their names. */
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { STORE_VERSIONS, StoreOperator } from "@quorate/sdk";
 import { sqlCommand, sqliteStore } from "quorate/sqlite";
 import { startCluster } from "../cluster/virtual-cluster.ts";
-import { DatabaseSync, NEEDS_SQLITE, storesOf } from "./stores.ts";
+import { storesOf } from "./stores.ts";
 import { firstValue, startReplicas } from "./virtual-replicas.ts";
 
 const [ANCIENT, FUTURE] = ["SQLite 3.40.0", "SQLite 3.99.0"];
@@ -62,7 +63,7 @@ function withWitness(t) {
   return { store, outcomeOf, ...store[STORE_VERSIONS] };
 }
 
-test("a dry run differs exactly if it stores other data, and changes nothing", NEEDS_SQLITE, async (t) => {
+test("a dry run differs exactly if it stores other data, and changes nothing", async (t) => {
   const { store, outcomeOf, rehearse } = withWitness(t);
   const before = await store.digest();
   const pairs = WRITES.map((sql) => ["1", "2"].map((value) => scriptOf(sql.replaceAll("$", value))));
@@ -79,7 +80,7 @@ test("a dry run differs exactly if it stores other data, and changes nothing", N
   assert.equal(store.open(), "1@1");
 });
 
-test("the run that commits decides on an error, and a store obeys the outcome", NEEDS_SQLITE, async (t) => {
+test("the run that commits decides on an error, and a store obeys the outcome", async (t) => {
   const { store, outcomeOf, planNext } = withWitness(t);
   const orphan = scriptOf("INSERT INTO child VALUES (9)");
   assert.equal(await outcomeOf(orphan), 787);
@@ -92,7 +93,7 @@ test("the run that commits decides on an error, and a store obeys the outcome", 
   assert.equal(store.open(), "2@1");
 });
 
-test("a slow or large call is not a sample", NEEDS_SQLITE, async (t) => {
+test("a slow or large call is not a sample", async (t) => {
   const { outcomeOf } = withWitness(t);
   const insert = (rows: number) =>
     sqlCommand([["INSERT INTO keyless SELECT 1 FROM json_each(?)", [JSON.stringify(Array.from({ length: rows }))]]]);
@@ -103,7 +104,7 @@ test("a slow or large call is not a sample", NEEDS_SQLITE, async (t) => {
   assert.equal(await sample(2000, true), null);
 });
 
-test("without an outcome, a store doubts only unknown SQL and floats that it prints", NEEDS_SQLITE, (t) => {
+test("without an outcome, a store doubts only unknown SQL and floats that it prints", (t) => {
   const { store, rehearse } = withWitness(t);
   const kindOf = (sql: string, engine: string, values = []) =>
     rehearse(sqlCommand([[sql, values]]), engine, null)?.kind;
@@ -121,7 +122,7 @@ test("without an outcome, a store doubts only unknown SQL and floats that it pri
   }
 });
 
-test("a snapshot whose schema this engine cannot parse leaves the file as it is", NEEDS_SQLITE, async (t) => {
+test("a snapshot whose schema this engine cannot parse leaves the file as it is", async (t) => {
   const store = storesOf(t)("a.db");
   store.script("CREATE TABLE t (a INT) STRICT; INSERT INTO t VALUES (1)");
   const snapshot = Buffer.concat(Array.from(store.save(), (chunk) => Buffer.from(chunk)));
@@ -130,7 +131,7 @@ test("a snapshot whose schema this engine cannot parse leaves the file as it is"
   assert.deepEqual(store.column("SELECT a FROM t"), [1]);
 });
 
-test("a file is suspected after a change of version, and without a checksum until it is cleared", NEEDS_SQLITE, (t) => {
+test("a file is suspected after a change of version, and without a checksum until it is cleared", (t) => {
   const store = storesOf(t)("a.db");
   const versions = store[STORE_VERSIONS];
   function restart(meanwhile = () => undefined) {
@@ -169,7 +170,7 @@ async function start(t) {
   return { world: cluster.world, q, folder, warnings, storeOf, open };
 }
 
-test("a file that was changed without a checksum is compared once a second replica runs", NEEDS_SQLITE, async (t) => {
+test("a file that was changed without a checksum is compared once a second replica runs", async (t) => {
   const { world, q, folder, warnings, storeOf, open } = await start(t);
   const first = await open("a.db");
   await first.run("CREATE TABLE t (a)");
@@ -191,7 +192,7 @@ test("a file that was changed without a checksum is compared once a second repli
   await Promise.all([changed.close(), fresh.close()]);
 });
 
-test("stored lists that 0.5.0 ran differently are named, and calls follow them directly", NEEDS_SQLITE, async (t) => {
+test("stored lists that 0.5.0 ran differently are named, and calls follow them directly", async (t) => {
   const { q, warnings, open } = await start(t);
   for (const sql of ["CREATE TABLE t (a)", LOCAL_DATE, "INSERT INTO t VALUES (strftime('%s'))", "SELECT wrong"])
     await q.log("db").append([[sql]]);
@@ -210,7 +211,7 @@ test("stored lists that 0.5.0 ran differently are named, and calls follow them d
   );
 });
 
-test("a call with a plain list is refused, appends nothing, and names a form that works", NEEDS_SQLITE, async (t) => {
+test("a call with a plain list is refused, appends nothing, and names a form that works", async (t) => {
   const { q, open } = await start(t);
   const replica = await open("a.db");
   const refusal = { code: "BAD_OPTION", outcome: "not-applied", message: /Pass sqlCommand\(\[\[sql, \[value1/u };
@@ -220,7 +221,7 @@ test("a call with a plain list is refused, appends nothing, and names a form tha
   await replica.close();
 });
 
-test("the lists of a replica of 0.8.0 are applied, and its fence changes nothing", NEEDS_SQLITE, async (t) => {
+test("the lists of a replica of 0.8.0 are applied, and its fence changes nothing", async (t) => {
   const { q, warnings, storeOf, open } = await start(t);
   const store = storeOf("old.db");
   const old = await open("old.db", { ...store, [STORE_VERSIONS]: { ...store[STORE_VERSIONS], checkCall: undefined } });
@@ -236,7 +237,7 @@ test("the lists of a replica of 0.8.0 are applied, and its fence changes nothing
   await Promise.all([old.close(), fresh.close()]);
 });
 
-test("a list after a seed is not named, because 0.5.0 cannot have run it", NEEDS_SQLITE, async (t) => {
+test("a list after a seed is not named, because 0.5.0 cannot have run it", async (t) => {
   const { q, folder, warnings, storeOf, open } = await start(t);
   {
     using plain = new DatabaseSync(`${folder}/a.db`);
@@ -266,7 +267,7 @@ function withQuirk(store) {
   };
 }
 
-test("a commit that conflicts only on another engine is not lost there", NEEDS_SQLITE, async (t) => {
+test("a commit that conflicts only on another engine is not lost there", async (t) => {
   const { replicas, open } = await startReplicas(t, COUNTER);
   const other = await open("d", withQuirk);
   await other.replica.barrier();
@@ -274,7 +275,7 @@ test("a commit that conflicts only on another engine is not lost there", NEEDS_S
   assert.equal(await firstValue(other, "SELECT n FROM t"), 1);
 });
 
-test("real conflicts between engines need no snapshot", NEEDS_SQLITE, async (t) => {
+test("real conflicts between engines need no snapshot", async (t) => {
   const { replicas, open, warnings } = await startReplicas(t, COUNTER);
   const all = [...replicas, await open("d", withQuirk), await open("e", withQuirk)];
   let attempts = 0;

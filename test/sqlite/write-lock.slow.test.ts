@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sqlCommand } from "../../packages/sqlite/src/index.ts";
-import { NEEDS_SQLITE } from "./stores.ts";
 import { startReplicas } from "./virtual-replicas.ts";
 
 const SCHEMA = "CREATE TABLE notes (text); CREATE TABLE audit (text)";
@@ -26,7 +25,7 @@ function hold(db, text): Promise<() => Promise<void>> {
   });
 }
 
-test("writes that have not seen a claim wait for its holder, and keep their order", NEEDS_SQLITE, async (t) => {
+test("writes that have not seen a claim wait for its holder, and keep their order", async (t) => {
   const {
     replicas: [db, other, third],
     world,
@@ -47,7 +46,7 @@ test("writes that have not seen a claim wait for its holder, and keep their orde
   assert.deepEqual((await notes(db)).filter(Number.isInteger), [...written.keys()]);
 });
 
-test("a plain write is one entry, which no later append overtakes, also after a restart", NEEDS_SQLITE, async (t) => {
+test("a plain write is one entry, which no later append overtakes, also after a restart", async (t) => {
   const {
     replicas: [first],
     open,
@@ -64,7 +63,7 @@ test("a plain write is one entry, which no later append overtakes, also after a 
   assert.equal((await log.end()).index, index + 5);
 });
 
-test("a plain write takes one round trip, also after transactions of any replica", NEEDS_SQLITE, async (t) => {
+test("a plain write takes one round trip, also after transactions of any replica", async (t) => {
   const {
     replicas: [db, other],
     world,
@@ -85,7 +84,7 @@ test("a plain write takes one round trip, also after transactions of any replica
   }
 });
 
-test("a replica that restarts behind a claim waits for its holder", NEEDS_SQLITE, async (t) => {
+test("a replica that restarts behind a claim waits for its holder", async (t) => {
   const {
     replicas: [db, other],
     world,
@@ -101,7 +100,7 @@ test("a replica that restarts behind a claim waits for its holder", NEEDS_SQLITE
   assert.deepEqual(await notes(db), ["holder", "write", "transaction"]);
 });
 
-test("the lock outlasts a long election, even if a waiter finds the new leader first", NEEDS_SQLITE, async (t) => {
+test("the lock outlasts a long election, even if a waiter finds the new leader first", async (t) => {
   const {
     replicas: [db, other],
     world,
@@ -122,41 +121,33 @@ test("the lock outlasts a long election, even if a waiter finds the new leader f
   assert.deepEqual(await notes(db), ["holder", "waiter"]);
 });
 
-test(
-  "a holder that was taken for dead does not pass its successor, and its stale commit fails",
-  NEEDS_SQLITE,
-  async (t) => {
-    const {
-      replicas: [db, other],
-      world,
-    } = await startReplicas(t, SCHEMA);
-    const commitStale = await hold(db, "stale");
-    const behind = noteLocked(db, "behind");
-    await world.sleep(100);
-    db.client.process.stop();
-    const commit = await hold(other, "successor");
-    db.client.process.resume();
-    const refused = assert.rejects(commitStale(), { outcome: "not-applied", detail: { sqliteCode: 517 } });
-    await world.sleep(2000);
-    await Promise.all([commit(), refused, behind]);
-    assert.deepEqual(await notes(db), ["successor", "behind"]);
-  },
-);
+test("a holder that was taken for dead does not pass its successor, and its stale commit fails", async (t) => {
+  const {
+    replicas: [db, other],
+    world,
+  } = await startReplicas(t, SCHEMA);
+  const commitStale = await hold(db, "stale");
+  const behind = noteLocked(db, "behind");
+  await world.sleep(100);
+  db.client.process.stop();
+  const commit = await hold(other, "successor");
+  db.client.process.resume();
+  const refused = assert.rejects(commitStale(), { outcome: "not-applied", detail: { sqliteCode: 517 } });
+  await world.sleep(2000);
+  await Promise.all([commit(), refused, behind]);
+  assert.deepEqual(await notes(db), ["successor", "behind"]);
+});
 
-test(
-  "a migration that hangs is reported, and has an unknown outcome once it has committed",
-  NEEDS_SQLITE,
-  async (t) => {
-    const {
-      replicas: [db],
-      warnings,
-    } = await startReplicas(t, SCHEMA);
-    const up = (tx) => tx.exec(`${AUDIT}; COMMIT; BEGIN`).then(() => new Promise(() => undefined));
-    await assert.rejects(db.migrate([{ name: "hangs", up }], { timeoutMs: 61_000 }), {
-      code: "DEADLINE",
-      outcome: "unknown",
-    });
-    assert.match(warnings.join(), /held the write lock/u);
-    await db.run(AUDIT, [], { timeoutMs: 500 });
-  },
-);
+test("a migration that hangs is reported, and has an unknown outcome once it has committed", async (t) => {
+  const {
+    replicas: [db],
+    warnings,
+  } = await startReplicas(t, SCHEMA);
+  const up = (tx) => tx.exec(`${AUDIT}; COMMIT; BEGIN`).then(() => new Promise(() => undefined));
+  await assert.rejects(db.migrate([{ name: "hangs", up }], { timeoutMs: 61_000 }), {
+    code: "DEADLINE",
+    outcome: "unknown",
+  });
+  assert.match(warnings.join(), /held the write lock/u);
+  await db.run(AUDIT, [], { timeoutMs: 500 });
+});

@@ -36,8 +36,8 @@ export function onAbort(signal: AbortSignal, run: () => void): () => void {
 /**
  * Aborts `controller` when the first of `signals` aborts, with the same reason.
  *
- * Use this instead of `AbortSignal.any()`. On Node 20, each signal that `any` returns takes memory
- * until its sources are freed, and the signal of a session may live for months.
+ * Use this instead of `AbortSignal.any()`, which cannot be disconnected: a combined signal with a listener
+ * stays in memory as long as its sources, and the signal of a session may live for months.
  *
  * @returns the function that disconnects `controller` from `signals`. It must be called when the
  *   work that `controller` can stop has ended.

@@ -14,15 +14,8 @@ const COLLECTION_PAUSE_MS_MIN = 1_000;
 export const SWEEP_MS = 300;
 /** The memory of the runners is measured this often. */
 const RUNNERS_MS = 2_000;
-/**
- * By default, a semi-space is this many times smaller than the old generation, up to a limit. Node 26 has V8 14, and
- * Node 24 has V8 13.
- */
-const SEMI_SPACE = [
-  { sinceV8: 14, perOldGeneration: 64, bytesMax: 32 * MEBI },
-  { sinceV8: 13, perOldGeneration: 32, bytesMax: 64 * MEBI },
-  { sinceV8: 0, perOldGeneration: 128, bytesMax: 16 * MEBI },
-].find(({ sinceV8 }) => Number.parseInt(process.versions.v8) >= sinceV8)!;
+/** By default, V8 makes a semi-space this many times smaller than the old generation, up to a limit. */
+const SEMI_SPACE = { perOldGeneration: 64, bytesMax: 32 * MEBI };
 
 /** Memory of the process, in bytes. */
 export interface MemorySample {

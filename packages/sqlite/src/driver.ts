@@ -1,5 +1,6 @@
-/** The part of `node:sqlite` that this module uses. It is loaded on demand, because older versions of Node lack it. */
-import { brandClass, QuorateError } from "@quorate/base";
+/** The part of `node:sqlite` that this module uses. */
+import { DatabaseSync } from "node:sqlite";
+import { brandClass } from "@quorate/base";
 import type { SqlValue } from "./types.ts";
 
 export interface Statement {
@@ -29,10 +30,6 @@ export interface Connection {
   createSession(options: { readonly table: string }): Session;
   setAuthorizer(authorizer: Authorizer): void;
   close(): void;
-}
-
-interface Driver {
-  readonly DatabaseSync: new (location: string, options: object) => Connection;
 }
 
 /** These numbers are part of SQLite's stable interface. */
@@ -85,15 +82,8 @@ export class Refusal extends Error {
   }
 }
 
-export function requireDriver(): Driver {
-  const driver = process.getBuiltinModule?.("node:sqlite") as Driver | undefined;
-  if (driver !== undefined && "setAuthorizer" in driver.DatabaseSync.prototype) return driver;
-  const message = `quorate/sqlite needs Node 24.10 or later, for the authorizer of node:sqlite. This is Node ${process.versions.node}. Upgrade it.`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
-}
-
 export function openConnection(location: string): Connection {
-  return new (requireDriver().DatabaseSync)(location, { defensive: true });
+  return new DatabaseSync(location, { defensive: true }) as unknown as Connection;
 }
 
 /** Returns SQLite's extended result code, or 0 for another kind of error. */

@@ -1,5 +1,5 @@
 /**
- * `quorate/sqlite`: a SQLite file as a replicated store (docs/guide/sqlite.md). It needs Node 24.10 or later.
+ * `quorate/sqlite`: a SQLite file as a replicated store (docs/guide/sqlite.md).
  *
  * @example
  * ```ts

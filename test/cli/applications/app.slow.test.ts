@@ -158,7 +158,8 @@ test("init keeps what a folder has", async () => {
   mkdirSync(own);
   writeFileSync(join(own, "package.json"), JSON.stringify({ name: "own", scripts: { test: "mine" } }));
   assert.equal((await quorate(["init", own])).code, 0);
-  const { name, scripts } = JSON.parse(readFileSync(join(own, "package.json"), "utf8"));
+  const { name, scripts, engines } = JSON.parse(readFileSync(join(own, "package.json"), "utf8"));
   assert.deepEqual([name, scripts.test, scripts.dev], ["own", "mine", "quorate up --app app.ts"]);
+  assert.deepEqual(engines, { node: ">=26" });
   assert.match((await quorate(["init", own])).stderr, /nothing was written: .* has app\.test\.ts/u);
 });

@@ -70,7 +70,7 @@ test("without tsx, --machine says what to do about TypeScript that Node cannot r
   assert.doesNotMatch((await serve("absent.ts")).stderr, /tsx/u);
 });
 
-test("with a linked tsx, --machine loads ordinary TypeScript, and compiles it alike on each Node", async (context) => {
+test("with a linked tsx, --machine loads ordinary TypeScript, and obeys tsconfig.json", async (context) => {
   const serve = makeProject(context, ["tsx"]);
   const projects = [
     { file: "enum.ts", type: "commonjs" },
@@ -78,7 +78,7 @@ test("with a linked tsx, --machine loads ordinary TypeScript, and compiles it al
     { file: "imports.ts", type: "module" },
     { file: "imports.ts" },
     { file: "fields.ts", type: "module" },
-    { file: "await.ts", type: "typescript" in process.features ? undefined : "module" },
+    { file: "await.ts" },
   ];
   for (const { file, type } of projects) {
     const { stdout, stderr } = await serve(file, type);

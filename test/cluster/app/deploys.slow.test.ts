@@ -128,11 +128,9 @@ test("a room takes calls just before its failed timer runs again", async (t) => 
 });
 
 test("the heap does not grow with the number of deploys", async (t) => {
-  // On Node 24, V8's cache keeps the source of unused code until that has aged, and forced collections age nothing.
-  if (Number.parseInt(process.versions.node) >= 24) {
-    setFlagsFromString("--stress-flush-code");
-    t.after(() => setFlagsFromString("--no-stress-flush-code"));
-  }
+  // V8's cache keeps the source of unused code until that has aged, and forced collections age nothing.
+  setFlagsFromString("--stress-flush-code");
+  t.after(() => setFlagsFromString("--no-stress-flush-code"));
   const source = `import { room } from "quorate";
     export const counter = room({ name: "counter", state: { n: 0 }, methods: { add: (c) => (c.state.n = "MARK".length) } });`;
   const bundle = await bundleSource(t, source);

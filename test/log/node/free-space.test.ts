@@ -11,7 +11,7 @@ const DF = "Filesystem 1024-blocks Used Available Capacity Mounted on\nmy share 
 for (const { what, sizes, df = DF, blockBytes, dfRuns } of [
   { what: "a usual disk", sizes: { bsize: 4096 }, blockBytes: 4096, dfRuns: 0 },
   { what: "virtiofs", sizes: { bsize: MIB, frsize: 4096 }, blockBytes: 4096, dfRuns: 0 },
-  { what: "virtiofs on an older Node.js", sizes: { bsize: MIB }, blockBytes: 4096, dfRuns: 1 },
+  { what: "virtiofs on Node.js 26.0", sizes: { bsize: MIB }, blockBytes: 4096, dfRuns: 1 },
   { what: "large blocks, without df", sizes: { bsize: MIB }, df: "", blockBytes: MIB, dfRuns: 1 },
 ])
   test(`the free space is the available blocks: ${what}`, async (t) => {

@@ -9,7 +9,6 @@ import { connect, createNode, freePorts, restoreSnapshot, saveSnapshot } from "q
 import { replicateSqlite, sqliteStore } from "quorate/sqlite";
 import { lacks } from "../../deploy/files.ts";
 import { BIN, finished, quorate } from "../../quorate/command.ts";
-import { NEEDS_SQLITE } from "../../sqlite/stores.ts";
 
 /** Asserts that only the owner has access to anything in `folder`, and that each pattern matches a file there. */
 function assertPrivate(folder: string, expected: readonly RegExp[]): void {
@@ -43,7 +42,7 @@ test("other users of the machine can read neither the data of a node nor what co
   rmSync(folder, { recursive: true });
 });
 
-test("each file that the library creates is private, whatever the umask", NEEDS_SQLITE, async (t) => {
+test("each file that the library creates is private, whatever the umask", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-private-"));
   const umask = process.umask(0);
   t.after(() => {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "quorate";
@@ -10,8 +11,6 @@ import { replicateSqlite, sqliteStore } from "quorate/sqlite";
 import { writeProject } from "./modules/project.ts";
 
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
-const { DatabaseSync } = process.getBuiltinModule("node:sqlite") ?? {};
-const skip = DatabaseSync?.prototype.setAuthorizer === undefined && "needs Node 24.10";
 const COUNT = "SELECT count(*) AS count FROM orders";
 
 function createShop(t) {
@@ -23,7 +22,7 @@ function createShop(t) {
   return { folder, path, real };
 }
 
-test("a write to a real database fails the run, and changes nothing", { skip }, async (t) => {
+test("a write to a real database fails the run, and changes nothing", async (t) => {
   const { path, real } = createShop(t);
   const prepared = real.prepare("DELETE FROM orders");
   for (const write of [
@@ -49,7 +48,7 @@ test("a write to a real database fails the run, and changes nothing", { skip }, 
   assert.equal(prepared.run().changes, 1);
 });
 
-test("the database of an entry is private, and a crash keeps exactly its commits", { skip }, async (t) => {
+test("the database of an entry is private, and a crash keeps exactly its commits", async (t) => {
   const { path, real } = createShop(t);
   const entry = writeProject(t, {
     "shop.mjs": `import { DatabaseSync } from "node:sqlite";
@@ -73,7 +72,7 @@ test("the database of an entry is private, and a crash keeps exactly its commits
   assert.equal(real.prepare(COUNT).get().count, 1);
 });
 
-test("a run may read a real database, and write to memory, to a new file and to a copy", { skip }, async (t) => {
+test("a run may read a real database, and write to memory, to a new file and to a copy", async (t) => {
   const { folder, path, real } = createShop(t);
   async function client() {
     assert.equal(real.prepare(COUNT).get().count, 1);
@@ -88,7 +87,7 @@ test("a run may read a real database, and write to memory, to a new file and to 
   assert.equal(failure, null, failure?.text);
 });
 
-test("replicas of SQLite have private files, which survive a crash but not the run", { skip }, async (t) => {
+test("replicas of SQLite have private files, which survive a crash but not the run", async (t) => {
   const { folder, path } = createShop(t);
   const before = readFileSync(path);
   const [printed, counts] = [[], []];
@@ -123,7 +122,7 @@ test("replicas of SQLite have private files, which survive a crash but not the r
   assert.deepEqual(readFileSync(path), before);
 });
 
-test("a correct program on SQLite passes under faults", { skip }, async (t) => {
+test("a correct program on SQLite passes under faults", async (t) => {
   const { path, real } = createShop(t);
   real.exec("CREATE TABLE quorate_position AS SELECT 'of a real cluster' AS position");
   const ignore = (error) => assert.ok(error instanceof QuorateError && error.code !== "MACHINE_FAULT", error);

@@ -1,4 +1,5 @@
 /** node main.ts RELEASE FILE [ENDPOINT]: each shop migrates to its release, and takes some orders. */
+import { DatabaseSync } from "node:sqlite";
 import { connect } from "quorate";
 import { replicateSqlite, type SqliteDatabase } from "quorate/sqlite";
 
@@ -14,18 +15,6 @@ export async function close(): Promise<void> {
   await q?.close();
 }
 
-export function openPlain() {
-  // The types of Node 20 lack this module.
-  const { DatabaseSync } = process.getBuiltinModule("node:sqlite" as string) as {
-    DatabaseSync: new (file: string) => {
-      prepare(sql: string): {
-        columns(): unknown[];
-        all(...values: unknown[]): object[];
-        run(...values: unknown[]): { changes: number; lastInsertRowid: number };
-      };
-      exec(sql: string): void;
-      close(): void;
-    };
-  };
+export function openPlain(): DatabaseSync {
   return new DatabaseSync(file);
 }

@@ -24,15 +24,6 @@ export function checkNumerals(numerals: Iterable<string>): void {
   }
 }
 
-/** Yields the numerals of a valid JSON text. In Node 20, `JSON.parse` does not show them to a reviver. */
-export function* numeralsOfText(json: string): Generator<string> {
-  let isInString = false;
-  for (const [token] of json.matchAll(/\\.|"|-?\d[\d.eE+-]*/gu)) {
-    if (token === '"') isInString = !isInString;
-    else if (!isInString) yield token;
-  }
-}
-
 function significantDigits(numeral: string): string {
   const mantissa = numeral.replace(/e.*/iu, "").replace(".", "");
   return /[1-9](?:\d*[1-9])?/u.exec(mantissa)?.[0] ?? "";

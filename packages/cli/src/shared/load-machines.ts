@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import Module, { createRequire } from "node:module";
+import { createRequire, registerHooks } from "node:module";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -76,7 +76,7 @@ const NEEDS_COMPILER: ReadonlySet<unknown> = new Set([
 ]);
 
 /**
- * tsx takes precedence over Node's own type stripping, so that every version of Node runs the same code.
+ * tsx takes precedence over Node's own type stripping, which ignores `tsconfig.json`.
  *
  * Each bundle of `quorate` contains this file. Without `webpackIgnore`, webpack warns of its imports, and Next.js fails.
  */
@@ -91,25 +91,22 @@ async function importFile(path: string): Promise<unknown> {
     if (!(error instanceof Error)) throw error;
     if (tsx !== undefined) return importAsModule(href, error);
     if (!(error instanceof SyntaxError) && !NEEDS_COMPILER.has((error as NodeJS.ErrnoException).code)) throw error;
-    const advice = `Node ${process.version} may need a compiler for this TypeScript. Run "npm install tsx", or compile it to JavaScript`;
+    const advice = `Node may need a compiler for this TypeScript. Run "npm install tsx", or compile it to JavaScript`;
     throw new Error(`${error.message}. ${advice}`, { cause: error });
   }
 }
 
-type Resolve = (specifier: string, context: { readonly parentURL?: string }, next?: Resolve) => unknown;
-
 /**
  * Without `"type": "module"`, tsx takes a `.ts` file for CommonJS, which has no top-level `await`. Node
- * 22.18 and later run such a file as an ES module, and installing tsx must not break it.
+ * runs such a file as an ES module, and installing tsx must not break it.
  */
 function importAsModule(href: string, error: Error): Promise<unknown> {
-  const { registerHooks } = Module as { registerHooks?: (hooks: { resolve: Resolve }) => void };
-  if (registerHooks === undefined || !error.message.includes("Top-level await")) throw error;
+  if (!error.message.includes("Top-level await")) throw error;
   registerHooks({
     resolve: (specifier, context, next) =>
       /^(file:|\.).*\.ts($|\?)/.test(specifier)
         ? { url: new URL(specifier, context.parentURL).href, format: "module", shortCircuit: true }
-        : next!(specifier, context),
+        : next(specifier, context),
   });
   // Node.js remembers that the import of `href` has failed.
   return import(/* webpackIgnore: true */ `${href}?module`);

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 
 import { decodeWithMaps, encodeWithMaps, QuorateError, reasonOf, WALK_DEPTH_MAX } from "@quorate/base";
-import { checkNumerals, numeralsOfText } from "./exact-number.ts";
+import { checkNumerals } from "./exact-number.ts";
 
 /** JSON can be many times as long as the encoded value, and a line must fit in one string. */
 const JSON_BYTES_MAX = 16 << 20;
@@ -36,9 +36,12 @@ export function toRoomJson(field: string, bytes: Uint8Array): Readonly<Record<st
 
 /** Like `parseRoomJson`, for a text that a user has written. Also throws for a decimal that would be rounded. */
 export function parseExactJson(text: string): unknown {
-  const value = parseRoomJson(text);
-  checkNumerals(numeralsOfText(text));
-  return value;
+  // This limits the depth, which the reviver does not.
+  parseRoomJson(text);
+  return JSON.parse(text, (_key, value: unknown, { source }) => {
+    if (typeof value === "number") checkNumerals([source!]);
+    return value;
+  });
 }
 
 export function parseArgument(what: string, text: string): unknown {

@@ -14,6 +14,7 @@ import { print, printMessage } from "../shared/output.ts";
 type Names = Readonly<Record<string, string>>;
 
 interface PackageJson {
+  readonly engines?: Names;
   readonly scripts?: Names;
   readonly dependencies?: Names;
   readonly devDependencies?: Names;
@@ -73,7 +74,7 @@ function has({ dependencies, devDependencies }: PackageJson, name: string): bool
 
 /** Keeps all that the folder's manifest has, such as the way in which it installs Quorate. */
 function completeManifest(given: PackageJson, tarball: string | null): object {
-  const tools = readManifest(packageFile("package.json")).devDependencies!;
+  const { engines, devDependencies: tools } = readManifest(packageFile("package.json"));
   // Another type of modules could break the files that a project has already.
   const isNew = Object.keys(given).every((field) => field === "dependencies");
   // `npm init` writes a test script that only fails.
@@ -81,13 +82,14 @@ function completeManifest(given: PackageJson, tarball: string | null): object {
   return {
     ...(isNew ? { private: true, type: "module" } : {}),
     ...given,
+    engines: { ...engines, ...given.engines },
     scripts: { ...SCRIPTS, ...Object.fromEntries(ownScripts) },
     dependencies: {
       ...given.dependencies,
       ...(has(given, "quorate") ? {} : { quorate: `file:${tarball ?? packageFile(".")}` }),
     },
     devDependencies: {
-      ...Object.fromEntries(TOOLS.filter((name) => !has(given, name)).map((name) => [name, tools[name]])),
+      ...Object.fromEntries(TOOLS.filter((name) => !has(given, name)).map((name) => [name, tools![name]])),
       ...given.devDependencies,
     },
   };

@@ -2,13 +2,9 @@
  * Node ends an HTTP/2 connection whose client cancels too many streams, and all its calls fail. But etcd's clients cancel
  * one for each single renewal of a lease, and for each wait for a lock.
  */
-const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
-const HAS_OPTIONS = major > 22 || (major === 22 && minor >= 10);
 
-/** The size of Node's bucket of cancellations, and how many it gains each second. Before 22.10, it ignores these options. */
-export const RESET_LIMITS: { readonly streamResetBurst: number; readonly streamResetRate: number } = HAS_OPTIONS
-  ? { streamResetBurst: 20_000, streamResetRate: 5_000 }
-  : { streamResetBurst: 1_000, streamResetRate: 33 };
+/** The size of Node's bucket of cancellations, and how many it gains each second. */
+export const RESET_LIMITS = { streamResetBurst: 20_000, streamResetRate: 5_000 } as const;
 
 /** Follows that bucket for one connection. */
 export class ResetBudget {

@@ -17,7 +17,6 @@ import { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ReplicaContext, ReplicaStart } from "../replica/context/replica-context.ts";
 import { findStartingPoint } from "../replica/starting-point.ts";
-import { withSharedShape } from "../shared-shape.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
 import type { RecoveredGroup, SnapshotHead } from "../wal/group-log.ts";
 import { entryBytesMax } from "../wal/limits.ts";
@@ -308,7 +307,7 @@ export class Groups {
       const seed = random48Bits(options.seed, `engine ${group}`);
       const { incarnation } = identity;
       const protocol = { ...options.protocol, priority, isPresumedMember: leavesWhenRemoved };
-      const config = withSharedShape({ ...protocol, self: options.id, incarnation, life, seed });
+      const config = { ...protocol, self: options.id, incarnation, life, seed };
       engine = createEngine(config, durable);
       const timeline = this.#context.timeline();
       if (timeline.number > 0) obey(engine, group, timeline);
@@ -400,10 +399,10 @@ function nodesOf({ members }: MembershipEpoch): readonly number[] {
 function createInitialMembership(identity: Identity, members: Members): MembershipEpoch | QuorateError {
   const missingNodes: number[] = [];
   const withIncarnation = (member: Member): Member => {
-    if (member.incarnation !== 0) return withSharedShape(member);
+    if (member.incarnation !== 0) return member;
     const initialMember = identity.members.find((each) => each.node === member.node);
     if (initialMember === undefined) missingNodes.push(member.node);
-    return withSharedShape({ ...member, incarnation: initialMember?.incarnation ?? 0 });
+    return { ...member, incarnation: initialMember?.incarnation ?? 0 };
   };
   const voters = members.voters.length > 0 ? members.voters : identity.members.map((each) => ({ ...each, zone: 0 }));
   const completeMembers: Members = {

@@ -10,7 +10,7 @@ const DF_TIMEOUT_MS = 5_000;
  * Measures the free space of one file system as `df` does.
  *
  * statfs(2) counts blocks of `frsize` bytes. That is usually `bsize`, but in a folder that Docker on a Mac shares with a
- * container, it is 256 times less. Node.js before 24.16 does not report `frsize`, so it is then learned from `df`, once.
+ * container, it is 256 times less. Node.js 26.0 does not report `frsize`, so it is then learned from `df`, once.
  */
 export class FreeSpace {
   #learnedBlockBytes: number | null = null;

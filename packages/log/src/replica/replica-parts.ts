@@ -1,6 +1,5 @@
 import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxos";
 import { MAIN_GROUP } from "../main-group.ts";
-import { withSharedShape } from "../shared-shape.ts";
 import { Admission } from "./requests/admission.ts";
 import { Applier } from "./apply/applier.ts";
 import { CommandHistory } from "./apply/command-history.ts";
@@ -123,11 +122,11 @@ export function createReplicaParts(
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });
-  const rounds = new EngineRounds(withSharedShape({ ...stateParts, queue, logClock, entrySupplier, upgrades }));
+  const rounds = new EngineRounds({ ...stateParts, queue, logClock, entrySupplier, upgrades });
   const shortcut = new Shortcut(context, engine);
   const memoryPause = new MemoryPause({ context, engine, view, applier, queue, checkpoints, shortcut });
   const serving = { admission, rounds, entrySupplier, fullDisk, memoryPause, shortcut, upgrades };
-  const parts: ReplicaParts = withSharedShape({
+  const parts: ReplicaParts = {
     ...stateParts,
     ...serving,
     logClock,
@@ -135,7 +134,7 @@ export function createReplicaParts(
     checkpoints,
     queue,
     repair,
-  });
+  };
   return parts;
 }
 
@@ -184,7 +183,7 @@ function createStateKeepers(
     onJoined: (slot) => checkpoints.request(slot, "join"),
   });
   const checkpoints = new Checkpoints(
-    withSharedShape<CheckpointParts>({
+    {
       ...parts,
       isSuspect: () => !health.isIntact || audits.isSuspect || replayCheck?.isPending === true,
       onSaved: (slot) => {
@@ -192,11 +191,11 @@ function createStateKeepers(
         if (view.leader === context.node) audits.plan.auditAll();
       },
       onInstalled: () => repair.snapshotInstalled(),
-    }),
+    },
     durable,
   );
   const replayCheck = context.applied && new ReplayCheck(context, context.applied, applier, agreement.startSlot);
-  const repair: Repair = new Repair(withSharedShape({ ...parts, queue, agreement, checkpoints, replayCheck }));
+  const repair: Repair = new Repair({ ...parts, queue, agreement, checkpoints, replayCheck });
   return { checkpoints, queue, repair };
 }
 

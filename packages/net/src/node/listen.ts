@@ -1,5 +1,5 @@
 import { constants } from "node:crypto";
-import { createServer as createHttpServer, IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo, Server as TcpServer } from "node:net";
 import type { Duplex } from "node:stream";
@@ -149,7 +149,7 @@ function createServer(
   headersMs: number,
 ): { readonly server: Server; readonly renew: (tls: NodeTls) => void } {
   const httpOptions = {
-    IncomingMessage: Request,
+    shouldUpgradeCallback: asksForWebSocket,
     headersTimeout: headersMs,
     keepAliveTimeout: KEEP_ALIVE_MS,
     connectionsCheckingInterval: REQUEST_CHECK_MS,
@@ -160,21 +160,9 @@ function createServer(
   return { server, renew: (renewed) => server.setSecureContext({ ...renewed, ...TLS_OPTIONS }) };
 }
 
-/**
- * A request whose offer to upgrade counts only for WebSockets. Java and `curl --http2` offer `h2c`,
- * and expect a plain response from a server that declines. Node.js sets and then reads `upgrade` to
- * choose between its events `upgrade` and `request`; Node.js 20 has no option for this.
- */
-class Request extends IncomingMessage {
-  declare private offersUpgrade: boolean;
-
-  get upgrade(): boolean {
-    return this.offersUpgrade && (this.method === "CONNECT" || /\bwebsocket\b/i.test(this.headers.upgrade ?? ""));
-  }
-
-  set upgrade(offersUpgrade: boolean) {
-    this.offersUpgrade = offersUpgrade;
-  }
+/** Java and `curl --http2` offer an upgrade to `h2c`, and expect a plain response from a server that declines. */
+function asksForWebSocket({ headers }: IncomingMessage): boolean {
+  return /\bwebsocket\b/i.test(headers.upgrade ?? "");
 }
 
 /** Closes a connection that could keep the node busy with thousands of requests in one packet. */

@@ -2,7 +2,6 @@
 import { type Connection, exact, Refusal, RESULT, type Statement } from "../driver.ts";
 import type { StatementResult } from "./stored-results.ts";
 import type { SqlRows, SqlRunResult, SqlValue, SqlValues } from "../types.ts";
-import { requireWholeText } from "../versions/cut-text.ts";
 
 export const VALUES_MAX = 32_766;
 /** Node copies all the text that it is given, so a long script is parsed through a window of this many characters. */
@@ -62,7 +61,6 @@ export function readArrays(statement: Statement, values: readonly unknown[]): Sq
 export function readRows(db: Connection, sql: string, values: SqlValues, wanted: "all" | "first" = "all"): SqlRows {
   const statement = prepareOne(db, sql);
   const arrays = (wanted === "all" ? readArrays : readFirstArray)(statement, toArguments(values));
-  requireWholeText(db, statement, toArguments(values), arrays);
   return toRows(namesOf(statement), arrays);
 }
 

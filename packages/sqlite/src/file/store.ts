@@ -21,7 +21,7 @@ import {
 import { findSimulation } from "@quorate/server/connect";
 import { isNamed, SQL_RULE, toStoredValues, VALUES_RULE } from "../commands/command.ts";
 import { DIGEST_VERSION } from "../versions/digest.ts";
-import { type Connection, requireDriver, RESULT } from "../driver.ts";
+import { type Connection, RESULT } from "../driver.ts";
 import { DatabaseFile } from "./file.ts";
 import { copyDatabase, makeScratchFolder } from "./scratch-copy.ts";
 import { removeSeal, sealPathOf, syncFolderOf } from "./seal.ts";
@@ -30,7 +30,6 @@ import { requireMixedValues } from "../commands/parameters.ts";
 import { SlowCommands } from "../commands/slow-commands.ts";
 import { narrow, prepareOne, toArguments } from "../commands/statements.ts";
 import type { SqlCommandResult, SqliteStore, SqliteStoreOptions, SqlRow, SqlValues } from "../types.ts";
-import { requireWholeText } from "../versions/cut-text.ts";
 import { mayBeOwnEngine, ownEngine, requireReadableSchema } from "../versions/engine.ts";
 import { checkCall, FORMAT_MAX, formatOf, hasOutcome } from "../versions/formats.ts";
 
@@ -100,7 +99,6 @@ export class FileKeeper {
   #scratchFolder: string | null = null;
 
   constructor(name: string, { onWarning = (message) => warn(new Error(message)) }: SqliteStoreOptions) {
-    requireDriver();
     this.#name = name;
     this.#warn = onWarning;
     const versions: StoreVersions = {
@@ -334,7 +332,6 @@ export class FileKeeper {
     statement.setReadBigInts(true);
     const values = [toStoredValues(named), ...toArguments(toStoredValues(listed as SqlValues))];
     const rows = statement.all(...values);
-    requireWholeText(reader, statement, values, rows);
     for (const row of rows) for (const [name, value] of Object.entries(row)) row[name] = narrow(value);
     return rows;
   }

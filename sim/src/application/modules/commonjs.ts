@@ -98,12 +98,10 @@ export class CommonJs {
       _extensions: this.#extensions,
       // These would change the loader of the test for good.
       register: () => this.#warnOfHook("module.register"),
-      ...("registerHooks" in Module && {
-        registerHooks: () => {
-          this.#warnOfHook("module.registerHooks");
-          return { deregister: () => undefined };
-        },
-      }),
+      registerHooks: () => {
+        this.#warnOfHook("module.registerHooks");
+        return { deregister: () => undefined };
+      },
       enableCompileCache: () => ({ status: COMPILE_CACHE_DISABLED }),
     };
     for (const [name, value] of [...Object.entries(Module), ...Object.entries(own)])

@@ -38,7 +38,7 @@ import { realTimers } from "./real-process.ts";
 import { holdDuringImports, listWaitPatches } from "./real-waits.ts";
 import { resourceHook } from "./resources.ts";
 import { seededSources } from "./seeded-sources.ts";
-import { isHandled, microtaskPatch, strayErrorPatch } from "./stray-errors.ts";
+import { isHandled, strayErrorPatch } from "./stray-errors.ts";
 import { virtualTimers } from "./virtual-timers.ts";
 import { guardThreads } from "./threads.ts";
 import { guardStoredLookups, promisedLookupPatch } from "./sockets/dns.ts";
@@ -114,7 +114,7 @@ function replacePlatform(): () => void {
     guardStoredLookups();
   }
   const undos = [
-    applyPatches([...listIoPatches(), ...listWaitPatches(), strayErrorPatch, microtaskPatch, realExitPatch]),
+    applyPatches([...listIoPatches(), ...listWaitPatches(), strayErrorPatch, realExitPatch]),
     replacePid(),
     setTraps(findStandIn),
     holdDuringImports(),

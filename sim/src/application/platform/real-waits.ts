@@ -143,7 +143,7 @@ function awaitVitest({ context, self, proceed }: PatchedCall): unknown {
  * Holds virtual time during each `import()` of a process. Returns the function that ends this.
  *
  * A module with a top-level `await` may need virtual time. So its first timer or call releases the hold too: all files
- * are loaded by then. Node 20 does not report imports. There, {@link awaitLoader} follows the reads of the loader.
+ * are loaded by then. Other loaders do not report imports, so {@link awaitLoader} follows their reads.
  */
 export function holdDuringImports(): () => void {
   const { start, asyncEnd } = tracingChannel<object, Context | undefined>("module.import");

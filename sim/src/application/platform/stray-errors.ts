@@ -2,7 +2,7 @@
 import { describeError } from "../../world/run-result.ts";
 import { withoutOwnFrames } from "./call-site.ts";
 import { outsideOfRun, type VirtualPlatform } from "./context.ts";
-import type { Method, Patch } from "./patches.ts";
+import type { Patch } from "./patches.ts";
 import { realProcess, realTimers } from "./real-process.ts";
 
 type Origin = NodeJS.UncaughtExceptionOrigin;
@@ -55,24 +55,5 @@ export const strayErrorPatch: Patch = {
     // Node sets an immediate to run the remaining ticks, but here it would get a virtual one.
     outsideOfRun(() => realTimers.setImmediate(() => undefined));
     return true;
-  },
-};
-
-/** Before version 24, Node reports the error of a microtask outside of its async context. That of a tick keeps it. */
-export const microtaskPatch: Patch = {
-  target: globalThis,
-  names: ["queueMicrotask"],
-  handle({ context, values: [callback], proceed }) {
-    if (context.process === undefined || typeof callback !== "function") return proceed();
-    const run = (): void => {
-      try {
-        (callback as Method)();
-      } catch (error) {
-        realProcess.nextTick(() => {
-          throw error;
-        });
-      }
-    };
-    return proceed([run]);
   },
 };

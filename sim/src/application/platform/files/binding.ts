@@ -59,7 +59,10 @@ function dispatch(binding: Binding, name: string, call: PatchedCall): unknown {
   const operation =
     ON_DESCRIPTORS[name] ??
     ON_PATHS[name] ??
-    refuse(`uses the file operation ${name}, which is new in this Node`, "Update Quorate, or use Node 24");
+    refuse(
+      `uses the file operation ${name}, which is new in this Node`,
+      "Update Quorate, or use an earlier release of Node",
+    );
   validateArguments(name, values);
   const work = (): unknown => operation(files, ...(values as never[]));
   if (isSynchronous)

@@ -1,4 +1,4 @@
-/** `copyFile`, and the parts of `cpSync` that are native since Node 22. */
+/** `copyFile`, and the parts of `cpSync` that are native. */
 import { constants } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { attempt, fail, naming } from "../../files/errors.ts";

@@ -1,6 +1,5 @@
 import { naming } from "../../files/errors.ts";
 import type { ProcessFiles } from "./process-files.ts";
-import { refuse } from "../context.ts";
 
 /** Stands in for the native part of a `FileHandle`. */
 export class FileHandle {
@@ -22,10 +21,5 @@ export class FileHandle {
 
   closeSync(): void {
     naming({ syscall: "close" }, () => this.#files.close(this.fd));
-  }
-
-  /** Only Node 20 reads a handle as a native stream. */
-  readStart(): never {
-    return refuse("calls readableWebStream() of a file", 'Pass { type: "bytes" }, or use Node 24');
   }
 }

@@ -2,7 +2,7 @@
 import type http from "node:http";
 import type net from "node:net";
 
-/** Up to Node 24. */
+/** The form of the first version of the global dispatcher, which the package undici may still use. */
 export interface Handler {
   onConnect(abort: (reason?: Error) => void): void;
   onHeaders(status: number, headers: Buffer[], resume: () => void, statusText: string): unknown;
@@ -13,7 +13,7 @@ export interface Handler {
   onError(error: unknown): void;
 }
 
-/** From Node 26 on. */
+/** The form that Node's `fetch` uses. */
 export interface ControlledHandler {
   onRequestStart(controller: object): void;
   onResponseStart(controller: object, status: number, headers: http.IncomingHttpHeaders, statusText: string): void;

@@ -10,8 +10,7 @@ export const ADVICE = {
   "HTTP/2": "HTTP/2 is not simulated: use HTTP/1.1 in tests, or a fake in memory",
   UDP: "UDP is not simulated: use net.send of the process's tools, which also loses and reorders messages, or a fake in memory",
   path: "Unix sockets and file descriptors are not simulated: use a TCP port",
-  runtime:
-    "Simulated sockets need Node 20, 22, 24 or 26, outside of a cluster worker and without --permission: run this test there",
+  runtime: "Simulated sockets need Node 26, outside of a cluster worker and without --permission: run this test there",
 };
 
 export function refuseFeature(feature: keyof typeof ADVICE): never {
