@@ -11,9 +11,9 @@ const SLOT_SKIPPED: Mutant = {
   patches: [
     {
       file: "packages/log/src/replica/engine-rounds.ts",
-      anchor: "    queue.add(chosen);\n",
+      anchor: "    queue.add(output.chosen);\n",
       replacement:
-        "    queue.add(chosen.filter(({ slot }) => this.#parts.view.leader === context.node || slot % 20 !== 0));\n",
+        "    queue.add(output.chosen.filter(({ slot }) => this.#parts.view.leader === context.node || slot % 20 !== 0));\n",
     },
     {
       file: "packages/log/src/replica/apply/applier.ts",
