@@ -3,12 +3,12 @@ import { DatabaseSync } from "node:sqlite";
 import { brandClass } from "@quorate/base";
 import type { SqlValue } from "./types.ts";
 
+/** Use `all` in place of `run`, which throws after its work if the last rowid of the connection is above 2^53. */
 export interface Statement {
   readonly sourceSQL: string;
   all<Row = Record<string, SqlValue>>(...values: unknown[]): Row[];
   get<Row = Record<string, SqlValue>>(...values: unknown[]): Row | undefined;
   iterate<Row>(...values: unknown[]): Iterable<Row>;
-  run(...values: unknown[]): unknown;
   columns(): { readonly name: string }[];
   setReadBigInts(isOn: boolean): void;
   setReturnArrays(isOn: boolean): void;

@@ -158,7 +158,7 @@ export class Executor {
   }
 
   setPosition(position: string): void {
-    this.#own.setPosition.run(position);
+    this.#own.setPosition.all(position);
   }
 
   get hasUsedZone(): boolean {
@@ -240,10 +240,10 @@ export class Executor {
   /** Saves the position, together with a change that runs no SQL of users. */
   #writeOwn(position: string, change: () => void): void {
     try {
-      this.#own.begin.run();
+      this.#own.begin.all();
       this.setPosition(position);
       change();
-      if (!this.#isDryRun) this.#own.commit.run();
+      if (!this.#isDryRun) this.#own.commit.all();
     } finally {
       this.#end();
     }
@@ -378,7 +378,7 @@ export class Executor {
       if (trace !== "") result = attempt();
       if (trace !== this.#rowidTrace) throw new Refusal(RANDOM_ROWID);
       this.#observer?.finished?.();
-      if (!this.#isDryRun) this.#own.commit.run();
+      if (!this.#isDryRun) this.#own.commit.all();
       return result;
     } finally {
       this.#end();
@@ -397,9 +397,9 @@ export class Executor {
     this.#functions.begin(command);
     this.#authorizer.begin(command, allowsMigrationSql);
     this.#rowidTrace = "";
-    this.#own.begin.run();
+    this.#own.begin.all();
     this.setPosition(position);
-    this.#own.resetChanges.run();
+    this.#own.resetChanges.all();
   }
 
   #end(): void {

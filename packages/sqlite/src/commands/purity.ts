@@ -80,7 +80,7 @@ export class PurityCheck {
     const known = this.#cache.get(sql);
     const isKnown = known !== undefined && (count === 0 || known.resetsChanges !== null);
     const { pure, resetsChanges } = isKnown ? known : this.#examine(sql, count);
-    if (count > 0 && resetsChanges === true) this.#setChanges.run(count);
+    if (count > 0 && resetsChanges === true) this.#setChanges.all(count);
     this.#checked.set(sql, pure);
     return pure;
   }

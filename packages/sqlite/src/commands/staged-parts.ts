@@ -36,11 +36,11 @@ export class StagedParts {
   }
 
   add({ upload: id, part, dateMs, bytes }: PartCommand): void {
-    if (part === 0) this.#clear.run();
+    if (part === 0) this.#clear.all();
     const byteLength = bytes.length + (part === 0 ? 0 : this.#require({ id, count: part }).byteLength);
     if (byteLength > BODY_BYTES_MAX) throw new Refusal(`the parts of a command may have ${BODY_BYTES_MAX} bytes`);
-    this.#put.run(HEADER_ROW, JSON.stringify({ id, count: part + 1, byteLength, dateMs } satisfies Header));
-    this.#put.run(FIRST_PART_ROW + part, bytes);
+    this.#put.all(HEADER_ROW, JSON.stringify({ id, count: part + 1, byteLength, dateMs } satisfies Header));
+    this.#put.all(FIRST_PART_ROW + part, bytes);
   }
 
   /** Throws at once if a part is missing. */
@@ -54,7 +54,7 @@ export class StagedParts {
     if (header === null) return;
     const { parts, dateMs } = (command ?? {}) as Partial<LargeCall>;
     const hasExpired = typeof dateMs === "number" && dateMs > header.dateMs + KEEP_MS;
-    if (hasExpired || parts?.id === header.id) this.#clear.run();
+    if (hasExpired || parts?.id === header.id) this.#clear.all();
   }
 
   get #header(): Header | null {

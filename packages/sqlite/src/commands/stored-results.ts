@@ -39,13 +39,13 @@ export class StoredResults {
     const first = this.find(command);
     if (first !== null) return first;
     const results = run();
-    this.#prepare("INSERT INTO quorate_calls VALUES (NULL, ?, ?, ?, ?)").run(
+    this.#prepare("INSERT INTO quorate_calls VALUES (NULL, ?, ?, ?, ?)").all(
       key,
       dateMs,
       hashOf(command),
       encode(results),
     );
-    this.#prepare(EXPIRE).run(dateMs);
+    this.#prepare(EXPIRE).all(dateMs);
     return results;
   }
 
