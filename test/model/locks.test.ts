@@ -2,16 +2,18 @@ import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { QuorateError } from "@quorate/base";
 import { compare, operation } from "@quorate/kv";
-import { election, Fence, lock, type LockClient, type LockCommand } from "@quorate/lock";
+import { decodeLeaseId, election, Fence, lock, type LockClient, type LockCommand } from "@quorate/lock";
 import * as fc from "fast-check";
 import { isLogWrite } from "../../sim/src/faults/crash.ts";
 import { Patience } from "./harness/patience.ts";
 import { Caller, type Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-import { Acquisition, SESSION_TTL_MS } from "./locks/acquisition.ts";
+import { Acquisition } from "./locks/acquisition.ts";
+import { LeaseRequest, Leases } from "./locks/leases.ts";
 import {
   type Claims,
   describe,
+  findBySecret,
   type Foreign,
   holds,
   isHeldUnder,
@@ -20,6 +22,7 @@ import {
   limitsOf,
   list,
   PlainLocks,
+  SESSION_TTL_MS,
 } from "./locks/plain-locks.ts";
 import { Tap } from "./locks/tap.ts";
 import { Waiting } from "./locks/waiting.ts";
@@ -35,6 +38,7 @@ const LIMITS = {
   "locks.waitersMax": [1, 2],
   "locks.claimsPerSessionMax": [3],
   "locks.claimsMax": [5],
+  "locks.leasesMax": [2],
   "locks.confirmedMax": [1, 1, 2],
   "locks.auditMax": [1, 2],
   "locks.describedMax": [1, 2],
@@ -102,6 +106,28 @@ const cutting = [
 const reading = some({ level: fc.constantFrom("linearizable", "lease", "stale") });
 /** Chooses one of the latest. */
 const recent = fc.nat(3);
+const LEASE_TTLS_MS = [100, 300, 900, 2_500];
+const ttl = fc.constantFrom(...LEASE_TTLS_MS);
+const leasing = fc
+  .tuple(
+    fc.record({
+      ttlMs: ttl,
+      timeoutMs: waiting.timeoutMs,
+      delayMs: waiting.delayMs,
+      abortsAt: fc.constantFrom(...Array<undefined>(8), 0, 1, 3, 40),
+      isRepeatable: flag,
+    }),
+    mode,
+  )
+  .map(([one, other]) => ({ ...one, ...other }));
+const forgery = fc.constantFrom("none", "none", "none", "revision", "secret", "names");
+/** What a caller does with a lease, and how long it pauses before. */
+const leaseUse = fc.tuple(
+  fc.constantFrom("extend", "extend", "release", "force", "repeat", "repeat otherwise"),
+  fc.constantFrom(0, 0, 0, 80, 400),
+  forgery,
+  fc.option(ttl, { nil: undefined }),
+);
 
 const COMMANDS = {
   acquire: [8, ...acquiring],
@@ -143,6 +169,13 @@ const COMMANDS = {
   waitAndCutOff: [2, fc.record(waiting), fc.constantFrom(60, 480, 900), flag, ...cutting],
   jumpClock: [2, fc.constantFrom(-5_000, 700, 5_000, 5_000)],
   acquireAndFreeze: [1, fc.tuple(fc.constantFrom("l/0", "l/c")), fc.record(waiting), fc.constantFrom(900, 2_200), flag],
+  lease: [5, names, leasing],
+  useLease: [4, recent, leaseUse],
+  leaseAndUse: [3, name, leasing, fc.array(leaseUse, { minLength: 1, maxLength: 4 })],
+  useWrongIds: [1, names, flag],
+  leaseBehindHolder: [3, leasing, fc.constantFrom("stays", "dies", "gives up", "freezes"), fc.boolean()],
+  leaseAndCutOff: [1, name, leasing, ...cutting],
+  holdTooLong: [2, fc.constantFrom(20, 250), flag, fc.constantFrom("freezes", "sleeps", "dies")],
   close: [1],
 } as const;
 
@@ -179,7 +212,10 @@ class LocksModel {
   /** By caller: until when its timers may be late, or its locks in doubt. */
   readonly #oddUntilMs = new Map<Caller, number>();
   /** By caller, in the order of their numbers. */
-  readonly #acquisitions = new Map<Caller, Acquisition[]>();
+  readonly #requests = new Map<Caller, (Acquisition | LeaseRequest)[]>();
+  readonly #leases = new Leases(this);
+  /** The arguments of each call of `lease` with a `requestId`, by its secret. */
+  readonly #repeatable = new Map<string, { readonly names: string[]; readonly options: object }>();
   /** By their unique reasons. */
   readonly #forces = new Map<string, { name: string; options; expected?: unknown }>();
   /** The unique values that the log has accepted. */
@@ -211,7 +247,7 @@ class LocksModel {
     this.#fence = run.cover("Fence", new Fence({ persist }));
     tap.listener = {
       apply: (command, step, foreign) => this.#step(step, () => this.#apply(command, step, foreign)),
-      advance: (step) => this.#step(step, () => this.#locks.advance(step)),
+      advance: (step) => this.#step(step, () => this.#advance(step)),
       sessionEnded: (session, step) => this.#step(step, () => this.#endSession(session, step)),
     };
   }
@@ -241,7 +277,7 @@ class LocksModel {
   }
 
   isWindingDown(caller: Caller): boolean {
-    return caller.isClosed && this.#acquisitions.get(caller)!.some(({ isWorking }) => isWorking);
+    return caller.isClosed && this.#acquisitionsOf(caller).some(({ isWorking }) => isWorking);
   }
 
   // ── the steps of the log ──
@@ -253,23 +289,34 @@ class LocksModel {
     const before = this.states.at(-1)!.claims;
     if (claims === before) return;
     this.states.push({ revision: step.revision, atMs: this.run.world.nowMs, claims, audit: [...audit] });
-    for (const acquisitions of this.#acquisitions.values())
-      for (const [index, each] of acquisitions.entries())
+    for (const requests of this.#requests.values())
+      for (const [index, each] of requests.entries())
         each.follow(
           claims,
-          claims.find(({ session, claim }) => session === each.session && claim === index + 1),
+          claims.findLast(({ session, claim }) => session === each.session && claim === index + 1),
         );
     for (const { session, claim, endsAtMs, names, token } of claims.filter((each) => each.endsAtMs > step.logTimeMs)) {
       const isRunning = (each) => each.session === session && each.claim === claim && each.endsAtMs === endsAtMs;
       if (before.some(isRunning)) continue;
       const [hasEnded, leftMs] = [() => !this.#locks.claims.some(isRunning), endsAtMs - step.logTimeMs];
-      this.patience.expect(null, "the end of a delay or a revocation", hasEnded, leftMs);
+      this.patience.expect(null, "a deadline, or the end of a delay or a revocation", hasEnded, leftMs);
       // A late write of the holder arrives in this time, whose end a replica may know only from a snapshot.
       this.run.spawn(this.#witness.sleep(0.8 * leftMs).then(() => this.#writeUnder(this.#witness, names[0]!, token)));
     }
   }
 
+  #advance(step): void {
+    for (const claim of this.#locks.claims.filter((each) => holds(each) && each.endsAtMs > 0)) {
+      if (claim.endsAtMs > step.logTimeMs) continue;
+      if (claim.isLease) this.#leases.noteExpiry(claim);
+      else if (claim.state === "held") this.run.hit("the log ends a lock at its holdMsMax");
+    }
+    this.#locks.advance(step);
+  }
+
   #apply(command: LockCommand, step, foreign: Foreign): void {
+    if (command.kind === "extend") return this.#extendLease(command, step);
+    if (command.kind === "release-lease") return this.#releaseLease(command.lease, step);
     if (command.kind === "confirm" || command.kind === "dequeue") {
       for (const each of command.claims.map((claim) => this.#find(step.session, claim))) {
         if (command.kind === "confirm" && each?.claim?.state === "held") this.noteConfirmation(each);
@@ -283,28 +330,67 @@ class LocksModel {
     }
     if (command.kind === "force") return this.#force(command.reason, step);
     const own = this.#find(step.session, command.claim);
-    if (command.kind === "acquire") {
-      // A client repeats the command if its session has changed meanwhile.
-      if (own?.claim?.state === "held") this.noteConfirmation(own);
-      if (!command.wants[0]!.lock.startsWith("l/") || own?.claim !== undefined) return;
-      const owner = /^client \d+/u.exec(textOf(command.value))?.[0];
-      const asked = this.#all.find(({ caller }) => caller.client.owner === owner)?.caller;
-      const made = this.#acquisitions.get(asked!)?.[command.claim - 1] ?? assert.fail("a claim has a foreign value");
-      made.session = step.session;
-      made.outcome = this.#locks.acquire(made.wish, step.session, command.claim, made.mayWait, step, foreign);
-    } else if (own?.claim === undefined) return;
-    else if (command.kind === "proclaim") {
+    if (own?.claim === undefined || own.claim.state === "lost") {
+      if (command.kind === "acquire" && command.wants[0]!.lock.startsWith("l/")) this.#addClaim(command, step, foreign);
+    } else if (command.kind === "acquire" || command.kind === "collect") {
+      // A client repeats `acquire` if its session has changed meanwhile.
+      if (own.claim.state !== "held") return;
+      this.noteConfirmation(own);
+      this.#locks.collect(own.claim, step);
+      if (own instanceof LeaseRequest) this.run.hit("a waiter collects its lease");
+      this.#noteLease(own, step);
+    } else if (command.kind === "proclaim") {
       if (!holds(own.claim)) return;
       this.#proclaimed.add(textOf(command.value));
       this.#locks.change(own.claim, { value: textOf(command.value), valueRevision: step.revision });
-    } else if (own.claim.state !== "lost") {
+    } else {
       assert.ok(own.hasTimedOut || own.withdrawsAtMs <= this.run.world.nowMs + 0.001, "a claim is withdrawn early");
       own.wasWithdrawn = true;
       this.#locks.withdraw(own.claim, step);
     }
   }
 
-  noteConfirmation({ caller, confirmations }: Acquisition): void {
+  #addClaim({ claim, value, deadline }, step, foreign: Foreign): void {
+    const owner = /^client \d+/u.exec(textOf(value))?.[0];
+    const asked = this.#all.find(({ caller }) => caller.client.owner === owner)?.caller;
+    const made = this.#requests.get(asked!)?.[claim - 1] ?? assert.fail("a claim has a foreign value");
+    const wish = { ...made.wish, deadline: made.deadlineOf(deadline ?? {}) };
+    const first = findBySecret(this.#locks.claims, wish.deadline?.secret);
+    made.session = step.session;
+    made.outcome = this.#locks.acquire(wish, step.session, claim, made.mayWait, step, foreign);
+    if (made.outcome !== "made") return;
+    if (first !== undefined) this.run.hit(`a repetition gets ${first.isLease ? "the lease" : "the place"} of another`);
+    this.#noteLease(made, step);
+  }
+
+  /** The log answers the request with its lease, if it has one. */
+  #noteLease(request: Acquisition | LeaseRequest, step): void {
+    const claim = findBySecret(this.#locks.claims, request.secret);
+    if (!claim?.isLease || claim.state !== "held") return;
+    request.wasServed = true;
+    this.#leases.notePromise(claim, step);
+  }
+
+  #extendLease({ lease: key, ttlMs }, step): void {
+    const claim = this.#locks.findByKey(key);
+    const result = !claim?.isLease ? "lease-ended" : claim.state === "held" ? "held" : "lock-revoked";
+    this.#leases.noteAnswer({ key, ttlMs }, result);
+    if (result !== "held") return;
+    this.#locks.collect(claim!, step, ttlMs || undefined);
+    this.#leases.notePromise(this.#locks.findByKey(key)!, step);
+  }
+
+  #releaseLease(key, step): void {
+    const claim = this.#locks.findByKey(key);
+    this.#leases.noteAnswer({ key }, claim !== undefined);
+    if (claim !== undefined) this.#locks.withdraw(claim, step);
+    else if (findBySecret(this.#locks.claims, key.secret)) this.run.hit("an old or wrong id has the secret of a claim");
+    if (key.sequence !== 0 || claim === undefined) return;
+    const request = this.#all.find(({ secret }) => secret === key.secret)!;
+    assert.ok(!request.isRepeatable && request.lease === null, `${request.what} releases a lease that may be in use`);
+  }
+
+  noteConfirmation({ caller, confirmations = [] }: Acquisition): void {
     const atMs = this.run.world.nowMs;
     const { latencyMs = 0, untilMs = 0 } = this.#slowAnswers.get(caller) ?? {};
     confirmations.push({ atMs, arrivalMs: Math.min(atMs + latencyMs, untilMs) });
@@ -314,7 +400,9 @@ class LocksModel {
     const force = this.#forces.get(reason)!;
     assert.equal(force.expected, undefined, "a forced release is applied twice");
     const forced = (force.expected = this.#locks.force(force.name, force.options, step.session, step));
-    if (force.options.now) for (const { session, claim } of forced) this.#find(session, claim)!.wasForcedNow = true;
+    const owners = forced.map(({ session, claim }) => this.#find(session, claim));
+    if (owners.includes(undefined)) this.run.hit("a lease is released by force");
+    if (force.options.now) for (const owner of owners.filter((each) => each !== undefined)) owner.wasForcedNow = true;
   }
 
   #endSession(session: number, step): void {
@@ -326,12 +414,16 @@ class LocksModel {
     this.#locks.endSession(session, step);
   }
 
-  get #all(): Acquisition[] {
-    return [...this.#acquisitions.values()].flat();
+  get #all(): (Acquisition | LeaseRequest)[] {
+    return [...this.#requests.values()].flat();
   }
 
-  #find(session: number, claim: number): Acquisition | undefined {
-    const candidates = [...this.#acquisitions.values()].map((acquisitions) => acquisitions[claim - 1]);
+  #acquisitionsOf(caller: Caller): Acquisition[] {
+    return this.#requests.get(caller)?.filter((each) => each instanceof Acquisition) ?? [];
+  }
+
+  #find(session: number, claim: number): Acquisition | LeaseRequest | undefined {
+    const candidates = [...this.#requests.values()].map((requests) => requests[claim - 1]);
     return candidates.find((each) => each?.session === session);
   }
 
@@ -355,9 +447,9 @@ class LocksModel {
 
   #begin(caller: Caller, method: string, names: string[], { valueLength, ...options }, hasValue: boolean): Acquisition {
     const value = hasValue ? this.#uniqueText(caller).padEnd(valueLength, ".") : undefined;
-    const earlier = this.#acquisitions.get(caller) ?? [];
+    const earlier = this.#requests.get(caller) ?? [];
     const acquisition = new Acquisition(this, caller, earlier.length + 1, method, names, { ...options, value });
-    this.#acquisitions.set(caller, [...earlier, acquisition]);
+    this.#requests.set(caller, [...earlier, acquisition]);
     return acquisition;
   }
 
@@ -447,16 +539,16 @@ class LocksModel {
   }
 
   judgeLeases(): void {
-    for (const each of this.#all) each.judgeLease();
+    for (const each of this.#all) if (each instanceof Acquisition) each.judgeLease();
   }
 
   giveUp(caller: Caller, back: number): void {
-    const open = this.#acquisitions.get(caller)?.filter(({ isOver }) => !isOver) ?? [];
+    const open = this.#requests.get(caller)?.filter(({ isOver }) => !isOver) ?? [];
     open[back % open.length]?.giveUp();
   }
 
   async proclaim(caller: Caller): Promise<void> {
-    const leaders = this.#acquisitions.get(caller)?.filter(({ leadership }) => leadership !== null) ?? [];
+    const leaders = this.#acquisitionsOf(caller).filter(({ leadership }) => leadership !== null);
     const leader = leaders.find(({ isOver }) => !isOver) ?? leaders.at(-1);
     if (leader === undefined) return;
     const value = this.#uniqueText(caller);
@@ -674,7 +766,7 @@ class LocksModel {
     if (!process.isRunning) return;
     this.#oddUntilMs.set(caller, Math.max(this.#oddUntilMs.get(caller) ?? 0, this.run.world.nowMs + SESSION_TTL_MS));
     process.clocks.jumpWallClock(ms);
-    for (const each of this.#acquisitions.get(caller) ?? []) {
+    for (const each of this.#acquisitionsOf(caller)) {
       if (ms > SESSION_TTL_MS) each.judgeJump();
       each.judgeLease();
     }
@@ -686,13 +778,115 @@ class LocksModel {
     await this.freeze(caller, ms, sleeps);
   }
 
+  lease = async (caller: Caller, ...rest) => void (await this.#startLease(caller, ...rest));
+
+  /** The caller goes on while it waits. */
+  async #startLease(caller: Caller, names: string[], { isRepeatable, ...options }): Promise<LeaseRequest> {
+    if (isRepeatable) options.requestId = `00000000-0000-4000-8000-${String(++this.#count).padStart(12, "0")}`;
+    const request = new LeaseRequest(this, this.#leases, caller, names, {
+      ...options,
+      value: this.#uniqueText(caller),
+    });
+    this.#requests.getOrInsert(caller, []).push(request);
+    if (isRepeatable) this.#repeatable.set(request.secret!, { names, options });
+    for (let ms = 0; ms < 6 && !request.isOver; ms += 2) await caller.sleep(2);
+    return request;
+  }
+
+  /** Uses a recent lease of any caller. It may have ended, and its `requestId` may have made another. */
+  async useLease(caller: Caller, back: number, [use, pauseMs, forgery, ttlMs]): Promise<void> {
+    await caller.sleep(pauseMs);
+    if (use.startsWith("repeat")) {
+      const first = [...this.#repeatable.values()].at(-1 - back);
+      const changes = { abortsAt: undefined, ...(use === "repeat otherwise" && { ttlMs: ttlMs ?? 200 }) };
+      if (first !== undefined) await this.lease(caller, first.names, { ...first.options, ...changes });
+      return;
+    }
+    const id = this.#leases.ids.at(-1 - back);
+    if (id === undefined) return;
+    if (use === "force") return this.forceRelease(caller, decodeLeaseId(id).locks[0]!, { now: forgery === "names" });
+    await this.#unlessExcused(caller, () => this.#leases[use](caller, id, forgery, ttlMs));
+  }
+
+  /** A lease is seldom used in time by chance. Another client uses it, and in the end tries its first id. */
+  async leaseAndUse(caller: Caller, name: string, options, uses): Promise<void> {
+    const { lease } = await this.#startLease(caller, [name], options);
+    await caller.shield(async () => {
+      for (const use of uses) await this.useLease(this.#witness, 0, use);
+      await this.describe(this.#witness, name, {});
+      if (lease !== null) await this.#leases.release(this.#witness, lease.id, "none");
+    });
+  }
+
+  /** Each id has the secret of a living claim, or all but the secret. The last one is that of an earlier claim. */
+  async useWrongIds(caller: Caller, names: string[], extendsLease: boolean): Promise<void> {
+    const options = { ttlMs: 900, timeoutMs: 200, isRepeatable: true };
+    const use = extendsLease ? "extend" : "release";
+    await caller.shield(async () => {
+      const { lease } = await this.#startLease(this.#witness, names, options);
+      if (lease === null) return;
+      for (const forgery of ["revision", "secret", "names"]) await this.#leases[use](this.#witness, lease.id, forgery);
+      await this.#leases.release(this.#witness, lease.id, "none");
+      await this.useLease(this.#witness, 0, ["repeat", 0]);
+      await this.#leases[use](this.#witness, lease.id, "none");
+      await this.describe(this.#witness, names[0]!, {});
+    });
+  }
+
+  /** A waiter for a lease may go away before its grant. Another client may repeat its request. */
+  async leaseBehindHolder(caller: Caller, options, fate: string, isRepeated: boolean): Promise<void> {
+    await caller.shield(async () => {
+      const waiter = await this.#connectGuest();
+      this.#acquirePlainly(this.#witness, "l/0", { holdMs: 60 });
+      const wish = { ...options, timeoutMs: 0, ifAvailable: false, isRepeatable: options.isRepeatable || isRepeated };
+      const request = await this.#startLease(waiter, ["l/0"], wish);
+      if (fate === "dies") this.#kill(waiter);
+      if (isRepeated) await this.useLease(this.#witness, 0, ["repeat", 0]);
+      if (fate === "gives up") request.giveUp();
+      if (fate === "freezes") await this.freeze(waiter, 400, false);
+      await this.describe(this.#witness, "l/0", {});
+    });
+  }
+
+  /** The reply with a lease is slow or lost. */
+  async leaseAndCutOff(caller: Caller, name: string, options, lost, latencyMs: number, ms: number): Promise<void> {
+    await caller.client.client.session({ timeoutMs: 0 });
+    await Promise.all([this.cutOff(caller, lost, latencyMs, ms), this.lease(caller, [name], options)]);
+  }
+
+  /** A holder with `holdMsMax` cannot release, and its session outlasts the deadline. */
+  async holdTooLong(caller: Caller, holdMsMax: number, waits: boolean, fate: string): Promise<void> {
+    await caller.shield(async () => {
+      const holder = await this.#connectGuest();
+      if (waits) this.#acquirePlainly(this.#witness, "l/c", { holdMs: 20 });
+      await holder.sleep(5);
+      this.#acquirePlainly(holder, "l/c", { holdMsMax, holdMs: 2_500, delayMs: 100 });
+      await holder.sleep(waits ? 30 : 10);
+      if (fate === "dies") this.#kill(holder);
+      else await this.freeze(holder, 900, fate === "sleeps");
+      await this.describe(this.#witness, "l/c", {});
+    });
+  }
+
+  async #connectGuest(): Promise<Caller> {
+    const guest = new Caller(this.run.connect());
+    this.patience.guests.add(guest);
+    await guest.client.client.session({ timeoutMs: 0 });
+    return guest;
+  }
+
+  #kill(guest: Caller): void {
+    guest.client.process.end();
+    this.patience.guests.delete(guest);
+  }
+
   async close(caller: Caller): Promise<void> {
     const wasCalm = !this.isExcused(caller);
     const sinceMs = this.run.world.nowMs;
     caller.isClosed = true;
     await caller.client.close();
     const isCalm = wasCalm && !this.patience.wasTroubled(caller.client, sinceMs);
-    for (const each of this.#acquisitions.get(caller) ?? []) {
+    for (const each of this.#requests.get(caller) ?? []) {
       assert.ok(!isCalm || each.claim === undefined || each.claim.state === "lost", "a claim outlives its client");
       this.patience.expect(caller.client, "a closed client ends its waits", () => each.isAnswered);
     }
@@ -705,10 +899,11 @@ class LocksModel {
   async end(): Promise<void> {
     const caller = this.run.callers[0]!;
     const isRevoked = ({ state }) => state === "revoked";
-    await this.patience.until("revocations end", () => !this.#locks.claims.some(isRevoked), SESSION_TTL_MS);
+    const longestMs = Math.max(SESSION_TTL_MS, ...LEASE_TTLS_MS);
+    await this.patience.until("revocations end", () => !this.#locks.claims.some(isRevoked), longestMs);
     await this.patience.end();
     for (const each of this.#all.filter(({ isOver }) => !isOver)) each.giveUp();
-    await this.patience.until("all locks are free", () => this.#locks.claims.length === 0, SESSION_TTL_MS + 1_000);
+    await this.patience.until("all locks are free", () => this.#locks.claims.length === 0, longestMs + 1_000);
     await this.patience.end();
     await this.list(caller, "l/", {}, {});
     await this.audit(caller, {});
@@ -767,6 +962,14 @@ testModel("locks and elections agree with a list of claims", {
     "clients compete for a lock that cannot serve them all",
     "a claim is deferred",
     "a reply reports a later grant",
+    "the log ends a lock at its holdMsMax",
+    "a lease expires",
+    "a lease is released by force",
+    "a waiter collects its lease",
+    "a repetition gets the lease of another",
+    "a repetition gets the place of another",
+    "an old or wrong id has the secret of a claim",
+    "the outcome of a request for a lease is unknown",
   ],
   examples: {
     "clients compete for a hot lock": { commands: [["compete", "l/a", 3]] },
@@ -792,6 +995,21 @@ testModel("locks and elections agree with a list of claims", {
         ],
       ],
     },
+    "old and wrong ids free nothing": { commands: [["useWrongIds", ["l/a", "l/b"], false]] },
+    "a lease is extended by less than it has left, revoked, and extended again": {
+      commands: [
+        ["leaseAndUse", "l/a", { ttlMs: 2_500 }, ["extend", "force", "extend"].map((use) => [use, 0, "none", 100])],
+      ],
+    },
+    "a waiter for a lease dies": { commands: [["leaseBehindHolder", { ttlMs: 2_500 }, "dies", false]] },
+    "a repetition takes the place of a waiter that gives up": {
+      commands: [["leaseBehindHolder", { ttlMs: 300 }, "gives up", true]],
+    },
+    "the reply with a lease is slow": { commands: [["leaseAndCutOff", "l/a", { ttlMs: 900 }, "both", 300, 600]] },
+    "a request with a requestId ends before its reply": {
+      commands: [["leaseAndCutOff", "l/a", { ttlMs: 2_500, timeoutMs: 200, isRepeatable: true }, "both", 300, 600]],
+    },
+    "a holder with holdMsMax has waited, and freezes": { commands: [["holdTooLong", 250, true, "freezes"]] },
     "a power cut leaves a block unreadable": { world: "cluster", seed: 552_081_223, commands: [["loseBlock"]] },
   },
   limits: LIMITS,

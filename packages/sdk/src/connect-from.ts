@@ -34,7 +34,7 @@ const HANDLE_ARGUMENTS = {
 export function connectFrom(platform: Platform, options: ConnectArgument, surplus: readonly unknown[] = []): Quorate {
   const connectOptions = checkConnectOptions(options, surplus);
   const { onWarning = platform.onWarning ?? ((message) => warn(new Error(message))) } = connectOptions;
-  const { clock, seed, owner, followPage } = platform;
+  const { clock, seed, owner, followPage, drawSecret } = platform;
   const scope = new ClientScope(connectOptions.token, clock, onWarning);
   const clientOptions = clientOptionsOf(platform, connectOptions, (token) => scope.noteAccepted(token));
   const client = createHostedClient(clientOptions, {
@@ -74,7 +74,7 @@ export function connectFrom(platform: Platform, options: ConnectArgument, surplu
       onWarning,
     }),
     kv: store,
-    lock: lock(client, clock, { owner }),
+    lock: lock(client, clock, { owner, drawSecret }),
     client,
     owner,
     ...argument.withCheckedArguments<Pick<Quorate, keyof typeof HANDLE_ARGUMENTS>>(

@@ -31,6 +31,8 @@ export interface Platform {
   readonly followPage?: FollowPage;
   /** Only the simulator sets them. */
   readonly limits?: Partial<ClientLimits>;
+  /** Draws the secret in the id of a lease. Only the simulator replaces the cryptographic source. */
+  readonly drawSecret?: () => string;
 }
 
 /** Checks the arguments of `connect`, and returns the long form of the first one. */

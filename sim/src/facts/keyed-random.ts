@@ -41,6 +41,7 @@ export const Purpose = {
   diskTail: 39,
   balancer: 40,
   blockTorn: 41,
+  leaseSecret: 42,
 } as const;
 
 /** One of the values of {@link Purpose}. */

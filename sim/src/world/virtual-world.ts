@@ -10,6 +10,7 @@ import { type Backend, Balancer, type BalancerOptions } from "./balancer.ts";
 import { MachineClocks } from "./machine-clocks.ts";
 import { SimulatedNetwork } from "./network.ts";
 import { Process } from "./process.ts";
+import { createSecretSource } from "./seeded-secrets.ts";
 import { RollingHash } from "./rolling-hash.ts";
 import { RunningTime, TimeLimitError } from "./running-time.ts";
 import { type ListeningNode, createClientOpener } from "./sockets.ts";
@@ -225,6 +226,7 @@ export class VirtualWorld {
         seed: keyedSeed(this.seed, Purpose.clientSeed, address, 0),
         owner: `client ${address - CLIENT_ADDRESS_BASE}`,
         staysAtOneNode: false,
+        drawSecret: createSecretSource(this.seed, address),
         limits: { ...limitsOfPart("client", this.lowLimits), ...limits },
       },
       options,

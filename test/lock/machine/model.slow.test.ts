@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { DescribedClaim, LockShape, Want } from "@quorate/lock";
+import { type DescribedClaim, lockMachine, type LockShape, type Want } from "@quorate/lock";
 import * as fc from "fast-check";
+import { LEASE_CLAIM } from "../../../packages/lock/src/machine/claim.ts";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
 import { assertCoverage } from "../../seeded-random.ts";
 
@@ -11,14 +12,24 @@ import { assertCoverage } from "../../seeded-random.ts";
  */
 interface PlainClaim {
   readonly sequence: number;
-  readonly session: number;
-  readonly id: number;
+  session: number;
+  id: number;
   readonly wants: readonly Want[];
   readonly delayMs: number;
   readonly sessionTtlMs: number;
+  readonly deadline: { readonly ttlMs: number; readonly secret: string } | undefined;
   state: "queued" | "held" | "revoked" | "lost";
   token: number;
   endsAtMs: number;
+}
+
+const isLease = ({ id, state }: PlainClaim): boolean => id === LEASE_CLAIM && state !== "lost";
+
+/** An image with leases has the revision of its log. */
+class LogWithPosition extends LogOfOne {
+  override context(): ReturnType<LogOfOne["context"]> {
+    return { ...super.context(), position: this };
+  }
 }
 
 function compatible(want: Want, others: readonly Want[]): boolean {
@@ -32,6 +43,9 @@ class PlainLocks {
   claims: PlainClaim[] = [];
   /** All grants of all locks, in the order in which tokens were issued. */
   readonly grants: { readonly lock: string; readonly token: number; readonly sequence: number }[] = [];
+
+  /** All claims that were ever made. */
+  readonly history: PlainClaim[] = [];
 
   private wantsAt(lock: string, claims: readonly PlainClaim[]): readonly Want[] {
     return claims.flatMap((claim) => claim.wants.filter((want) => want.lock === lock));
@@ -67,6 +81,17 @@ class PlainLocks {
     this.claims = this.claims.filter((claim) => !gone(claim));
   }
 
+  findBySecret(secret: string | undefined): PlainClaim | undefined {
+    return this.claims.find(({ deadline, state }) => secret && deadline?.secret === secret && state !== "lost");
+  }
+
+  /** Starts or postpones the deadline of a held claim. */
+  collect(claim: PlainClaim, logTimeMs: number, ttlMs = claim.deadline?.ttlMs): void {
+    if (claim.state !== "held" || ttlMs === undefined) return;
+    claim.endsAtMs = Math.max(claim.endsAtMs, logTimeMs + ttlMs);
+    if (claim.deadline!.secret !== "") [claim.session, claim.id] = [claim.sequence, LEASE_CLAIM];
+  }
+
   lose(claim: PlainClaim, logTimeMs: number): void {
     claim.state = "lost";
     claim.endsAtMs = logTimeMs + claim.delayMs;
@@ -88,6 +113,18 @@ const wants = fc
 const session = fc.integer({ min: 1, max: 4 });
 const claimId = fc.integer({ min: 1, max: 3 });
 
+const SECRETS = ["a", "b", "c"].map((digit) => digit.repeat(32));
+const secret = fc.constantFrom(...SECRETS);
+const deadline = fc.option(fc.record({ ttlMs: fc.constantFrom(10, 50), secret: fc.constantFrom("", ...SECRETS) }), {
+  nil: undefined,
+  freq: 2,
+});
+/** The id of the latest claim with this secret, of the one before it, or one that is wrong in one part. */
+const leaseId = {
+  secret,
+  id: fc.constantFrom("right", "right", "right", "any revision", "old", "other names", "other secret"),
+};
+
 const action = fc.oneof(
   {
     weight: 6,
@@ -99,8 +136,20 @@ const action = fc.oneof(
       wait: fc.boolean(),
       delayMs: fc.constantFrom(0, 0, 30),
       sessionTtlMs: fc.constant(20),
+      deadline,
     }),
   },
+  {
+    weight: 2,
+    arbitrary: fc.record({ kind: fc.constant("repeat" as const), session, claim: claimId, secret, wait: fc.boolean() }),
+  },
+  { weight: 3, arbitrary: fc.record({ kind: fc.constant("collect" as const), place: fc.nat(3) }) },
+  {
+    weight: 2,
+    arbitrary: fc.record({ kind: fc.constant("extend" as const), ...leaseId, ttlMs: fc.constantFrom(0, 5, 80) }),
+  },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant("release-lease" as const), ...leaseId }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("restore-backup" as const, "lose-entries" as const) }) },
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("cancel" as const), session, claim: claimId }) },
   {
     weight: 2,
@@ -119,36 +168,118 @@ const action = fc.oneof(
 );
 type Action = typeof action extends fc.Arbitrary<infer T> ? T : never;
 
+const CONDITIONS = [
+  "busy by delay",
+  "lost",
+  "revoked to the end",
+  "held to its deadline",
+  "a waiter collects its lease",
+  "a repetition gets the lease",
+  "a repetition takes the place",
+  "a repetition has other terms",
+  "an old id has the secret of a claim",
+  "a revoked lease is not extended",
+  "a restore revokes a lease",
+  "a loss ends a lease",
+];
+
+/** Checks what the log answers about a claim after `acquire`, `collect` or `extend`. */
+function expectResult(log: LogOfOne, claim: PlainClaim, result: LockShape["result"]): void {
+  const { state, sequence, token, endsAtMs } = claim;
+  if (isLease(claim))
+    return assert.deepEqual(result, { kind: "lease", state, sequence, token, remainingMs: endsAtMs - log.logTimeMs });
+  assert.ok(result.kind === "claim");
+  assert.deepEqual([result.session, result.status.claim, result.status.token], [claim.session, claim.id, token]);
+  if (state !== "queued") assert.deepEqual([result.status.state, result.status.untilMs], [state, endsAtMs]);
+}
+
+function acquire(
+  log: LogOfOne,
+  plain: PlainLocks,
+  seen: Set<string>,
+  what: Extract<Action, { kind: "acquire" }>,
+): void {
+  const { session, claim: id, wants, wait, delayMs, sessionTtlMs, deadline } = what;
+  const command = { kind: "acquire", claim: id, wants, wait, delayMs, sessionTtlMs, deadline } as const;
+  const result = log.apply(session, { ...command, value: new Uint8Array(0) });
+  const own = plain.claims.find((claim) => claim.state !== "lost" && claim.session === session && claim.id === id);
+  let claim = own ?? plain.findBySecret(deadline?.secret);
+  if (claim === undefined) {
+    const terms = { session, id, wants, delayMs, sessionTtlMs, deadline };
+    claim = { sequence: log.revision, ...terms, state: "queued", token: 0, endsAtMs: 0 };
+    if (!wait && !plain.canHave(claim, plain.claims)) {
+      assert.ok(result.kind === "busy");
+      if (result.delayedUntilMs > 0) seen.add("busy by delay");
+      return;
+    }
+    plain.claims.push(claim);
+    plain.history.push(claim);
+    plain.grantAll(log.revision);
+  } else if (JSON.stringify([claim.wants, claim.deadline]) !== JSON.stringify([wants, deadline])) {
+    if (own === undefined) seen.add("a repetition has other terms");
+    return assert.deepEqual(result, { kind: "refused", reason: own ? "claim-in-use" : "secret-in-use" });
+  } else if (isLease(claim)) {
+    seen.add("a repetition gets the lease");
+  } else if (own === undefined) {
+    if (claim.state === "queued" && !wait) return assert.equal(result.kind, "busy");
+    [claim.session, claim.id] = [session, id];
+    seen.add("a repetition takes the place");
+  }
+  plain.collect(claim, log.logTimeMs);
+  expectResult(log, claim, result);
+}
+
+function useLease(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Extract<Action, { id: unknown }>): void {
+  const named = plain.history
+    .filter(({ deadline }) => deadline?.secret === what.secret)
+    .at(what.id === "old" ? -2 : -1);
+  if (named === undefined) return;
+  const names = named.wants.map(({ lock }) => lock);
+  const lease = {
+    sequence: what.id === "any revision" ? 0 : named.sequence,
+    secret: what.id === "other secret" ? "f".repeat(32) : what.secret,
+    locks: what.id === "other names" ? (names.length > 1 ? names.slice(0, -1) : ["z"]) : names,
+  };
+  const living = plain.findBySecret(what.secret);
+  const claim = ["right", "any revision"].includes(what.id) ? living : undefined;
+  if (what.id === "old" && living !== undefined) seen.add("an old id has the secret of a claim");
+  if (what.kind === "release-lease") {
+    assert.deepEqual(log.apply(4, { kind: what.kind, lease }), { kind: "released", released: claim !== undefined });
+    return plain.remove((other) => other === claim);
+  }
+  const result = log.apply(4, { kind: what.kind, lease, ttlMs: what.ttlMs });
+  if (claim === undefined || !isLease(claim))
+    return assert.deepEqual(result, { kind: "lease", state: "ended", sequence: 0, token: 0, remainingMs: 0 });
+  if (claim.state === "revoked") seen.add("a revoked lease is not extended");
+  plain.collect(claim, log.logTimeMs, what.ttlMs || undefined);
+  expectResult(log, claim, result);
+}
+
 /** Applies one action to the machine and to the model. */
 function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Action): void {
   const live = (): ((claim: PlainClaim) => boolean) => (claim) => claim.state !== "lost";
   const find = (owner: number, id: number): PlainClaim | undefined =>
     plain.claims.filter(live()).find((claim) => claim.session === owner && claim.id === id);
   switch (what.kind) {
-    case "acquire": {
-      const result = log.acquire(what.session, what.claim, what.wants, what);
-      if (find(what.session, what.claim) !== undefined) return;
-      if (!log.liveSessions.has(what.session)) {
-        assert.deepEqual(result, { kind: "refused", reason: "no-session" });
-        return;
-      }
-      const claim: PlainClaim = {
-        sequence: log.revision,
-        session: what.session,
-        id: what.claim,
-        wants: what.wants,
-        delayMs: what.delayMs,
-        sessionTtlMs: what.sessionTtlMs,
-        state: "queued",
-        token: 0,
-        endsAtMs: 0,
-      };
-      const free = plain.canHave(claim, plain.claims);
-      assert.equal(result.kind, free || what.wait ? "claim" : "busy");
-      if (result.kind === "claim") plain.claims.push(claim);
-      else if (result.kind === "busy" && result.delayedUntilMs > 0) seen.add("busy by delay");
-      break;
+    case "acquire":
+      return acquire(log, plain, seen, what);
+    case "repeat": {
+      const first = plain.history.findLast(({ deadline }) => deadline?.secret === what.secret);
+      if (first !== undefined) acquire(log, plain, seen, { ...first, ...what, kind: "acquire" });
+      return;
     }
+    case "collect": {
+      const claim = plain.claims.filter((each) => each.state !== "lost" && !isLease(each))[what.place];
+      if (claim === undefined) return;
+      const result = log.apply(claim.session, { kind: "collect", claim: claim.id });
+      plain.collect(claim, log.logTimeMs);
+      if (isLease(claim)) seen.add("a waiter collects its lease");
+      return expectResult(log, claim, result);
+    }
+    case "extend":
+    case "release-lease":
+      useLease(log, plain, seen, what);
+      break;
     case "cancel": {
       const found = find(what.session, what.claim);
       const result = log.apply(what.session, { kind: "cancel", claim: what.claim });
@@ -189,8 +320,8 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
         for (const claim of [...plain.claims].filter((one) => one.endsAtMs > 0 && one.endsAtMs <= log.logTimeMs)) {
           if (claim.state === "lost") plain.remove((other) => other === claim);
           else {
+            seen.add(claim.state === "held" ? "held to its deadline" : "revoked to the end");
             plain.lose(claim, log.logTimeMs);
-            seen.add("revoked to the end");
           }
         }
         plain.grantAll(log.revision);
@@ -206,7 +337,8 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
         if (what.now) plain.remove((other) => other === claim);
         else if (claim.state === "held") {
           claim.state = "revoked";
-          claim.endsAtMs = log.logTimeMs + claim.sessionTtlMs;
+          if (!isLease(claim))
+            claim.endsAtMs = Math.min(claim.endsAtMs || Infinity, log.logTimeMs + claim.sessionTtlMs);
         }
       }
       break;
@@ -214,8 +346,31 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
     case "restore": {
       const before = imageBytes(log.machine.image());
       log.machine = log.restored(what.chunkBytes);
+      lockMachine.lockKeeper!(log.machine).noteRestored!(log.revision);
       assert.deepEqual(imageBytes(log.machine.image()), before);
       return;
+    }
+    case "restore-backup": {
+      log.machine = log.restored();
+      log.revision += 1_000;
+      lockMachine.lockKeeper!(log.machine).noteRestored!(log.revision);
+      for (const claim of plain.claims.filter(isLease)) {
+        claim.state = "revoked";
+        seen.add("a restore revokes a lease");
+      }
+      return;
+    }
+    case "lose-entries": {
+      const leases = plain.claims.filter(isLease);
+      const spansMs = leases.flatMap(({ deadline, endsAtMs }) => [deadline!.ttlMs, endsAtMs - log.logTimeMs]);
+      assert.equal(lockMachine.lockKeeper!(log.machine).findLongestLeaseMs!(log.logTimeMs), Math.max(0, ...spansMs));
+      log.revision += 1;
+      log.machine.entriesLost!(log.now(0));
+      for (const claim of leases) {
+        plain.lose(claim, log.logTimeMs);
+        seen.add("a loss ends a lease");
+      }
+      break;
     }
   }
   plain.grantAll(log.revision);
@@ -245,7 +400,7 @@ test("the machine does what a plain list of claims, searched from the front, wou
   const seen = new Set<string>();
   await fc.assert(
     fc.property(fc.array(action, { minLength: 1, maxLength: 60, size: "max" }), (actions) => {
-      const log = new LogOfOne();
+      const log = new LogWithPosition();
       const plain = new PlainLocks();
       for (const what of actions) {
         perform(log, plain, seen, what);
@@ -260,7 +415,8 @@ test("the machine does what a plain list of claims, searched from the front, wou
         }
       }
     }),
-    { seed: 10, numRuns: 400 },
+    { seed: 10, numRuns: 800 },
   );
-  assertCoverage(seen.size === 3, `only ${[...seen].join(", ")} occurred`);
+  const missed = CONDITIONS.filter((condition) => !seen.has(condition));
+  assertCoverage(missed.length === 0, `these never occurred: ${missed.join(", ")}`);
 });

@@ -5,6 +5,7 @@ import { want } from "../log-of-one.ts";
 
 const locks = ["a", "b", "c"];
 const modes: readonly LockMode[] = ["exclusive", "shared", "permits"];
+const secrets = ["a", "b"].map((digit) => digit.repeat(32));
 
 function below(random: () => number, end: number): number {
   return Math.floor(random() * end);
@@ -14,7 +15,10 @@ function command(random: () => number): LockShape["command"] {
   const claim = 1 + below(random, 3);
   const token = 1 + below(random, 60);
   const value = new Uint8Array(below(random, 3)).fill(below(random, 256));
-  switch (below(random, 9)) {
+  const secret = secrets[below(random, 2)]!;
+  // Each secret has its own lock, so that a repetition and an id often match.
+  const lease = { sequence: 0, secret, locks: [secret[0]!] };
+  switch (below(random, 14)) {
     case 0:
       return { kind: "cancel", claim };
     case 1:
@@ -25,6 +29,17 @@ function command(random: () => number): LockShape["command"] {
       return { kind: "force", lock: locks[below(random, 3)]!, token: 0, now: random() < 0.5, reason: "suite" };
     case 4:
       return { kind: "proclaim", claim, token, value };
+    case 5:
+      return { kind: "collect", claim };
+    case 6:
+      return { kind: "extend", lease, ttlMs: below(random, 3) * 100 };
+    case 7:
+      return { kind: "release-lease", lease };
+    case 8:
+    case 9: {
+      const terms = { wants: lease.locks.map((lock) => want(lock)), wait: true, delayMs: 50, sessionTtlMs: 100 };
+      return { kind: "acquire", claim, ...terms, value, deadline: { ttlMs: 300, secret } };
+    }
     default: {
       const wants = locks
         .filter(() => random() < 0.6)
@@ -40,6 +55,7 @@ function command(random: () => number): LockShape["command"] {
         delayMs: below(random, 2) * 200,
         sessionTtlMs: 100,
         value,
+        deadline: random() < 0.3 ? { ttlMs: 150, secret: "" } : undefined,
       };
     }
   }

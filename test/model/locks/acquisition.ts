@@ -5,9 +5,18 @@ import { localLeaseMs } from "@quorate/machine";
 import type { Patience } from "../harness/patience.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { findBlamed } from "./blame.ts";
-import { type Claim, type Claims, holds, isDelayed, type Limits, type Outcome, type Wish } from "./plain-locks.ts";
+import {
+  type Claim,
+  type Claims,
+  holds,
+  isDelayed,
+  type Limits,
+  type Outcome,
+  SESSION_TTL_MS,
+  type Wish,
+  wishOf,
+} from "./plain-locks.ts";
 
-export const SESSION_TTL_MS = 1_500;
 /** A holder relies on a confirmation for at most this long, because its clock may be 2 % slow and the log's 2 % fast. */
 const LEASE_MS = (SESSION_TTL_MS * 0.98) / 1.02;
 /** A lock with less time left is in jeopardy. */
@@ -18,6 +27,8 @@ const DIAGNOSIS_MS = 200;
 const AGE_ERROR_MS = 100;
 /** The uptime is coarse, so the lease clock may gain this much. */
 const CLOCK_GAIN_MS = 10;
+/** The deadline in the log follows `holdMsMax` by this time, and by less than 10 % more for the clocks (lock rule 8). */
+const HOLD_GRACE_MS = 500;
 
 export interface Context {
   readonly run: Run;
@@ -93,7 +104,6 @@ export class Acquisition {
   /** @param options - their `value` is a text, or undefined for the default. */
   constructor(context: Context, caller: Caller, number: number, method: string, names: string[], options) {
     const { isStubborn, abortsAt, value, ...others } = options;
-    const { mode, shared = mode === "shared", permits, delayMs = 1_000 } = options;
     this.#isStubborn = isStubborn;
     this.#abortsAt = abortsAt;
     this.#holdMsMax = options.holdMsMax || Infinity;
@@ -105,15 +115,7 @@ export class Acquisition {
     this.mayWait = method !== "tryAcquire" && options.ifAvailable !== true;
     this.#hearsOfDelays = options.onDelayed === true;
     this.what = `${method} of ${names.join()} by ${caller.client.owner} at ${context.run.world.nowMs}`;
-    this.wish = {
-      names: names.toSorted(),
-      mode: permits ? "permits" : shared ? "shared" : "exclusive",
-      permits: permits?.take ?? 0,
-      permitsMax: permits?.of ?? 0,
-      delayMs,
-      sessionTtlMs: SESSION_TTL_MS,
-      value: value ?? caller.client.owner,
-    };
+    this.wish = wishOf(names, options, caller.client.owner);
     if (abortsAt === "start") this.#abort.abort();
     if (typeof abortsAt === "number") void caller.sleep(abortsAt).then(() => this.giveUp());
     context.run.spawn(this.#call(method, names, others, value).finally(() => (this.isOver = true)));
@@ -138,6 +140,13 @@ export class Acquisition {
     this.#abort.abort();
     this.#leave();
     this.#expect("its end", () => this.isOver);
+  }
+
+  /** Returns the deadline that its command must have, and checks the time in it. */
+  deadlineOf({ ttlMs = Infinity }): Claim["deadline"] {
+    const leastMs = this.#holdMsMax + HOLD_GRACE_MS;
+    assert.ok(ttlMs >= leastMs && ttlMs <= 1.1 * leastMs, `${this.what} asks for a deadline of ${ttlMs} ms`);
+    return ttlMs === Infinity ? undefined : { ttlMs, secret: "" };
   }
 
   /** A holder must not rely on more than the log has confirmed. */
@@ -291,6 +300,8 @@ export class Acquisition {
     const held = (this.held = run.cover("HeldLock", granted, ["handleStatus", "checkClocks"]));
     this.#isAnswered = true;
     this.#holdEndMs = run.world.nowMs + this.#holdMsMax;
+    const hasDeadline = this.#holdMsMax === Infinity || this.claim?.endsAtMs !== 0;
+    assert.ok(hasDeadline, `${this.what} is held, but its deadline has not started`);
     assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.what} is granted`);
     assert.ok(holds(this.claim) || this.wasForcedNow || this.#isExcused(), `${this.what} has an old grant`);
     if (!holds(this.claim)) this.#judgeEnd();
@@ -336,7 +347,7 @@ export class Acquisition {
 
   #judgeState(states: string[], held: HeldLock): void {
     assert.match(states.join(" "), /^(?:jeopardy )?(?:held jeopardy )*(?:held )?(?:held|jeopardy|lost|released)$/u);
-    assert.ok(this.#wasRevoked || !held.revoked);
+    assert.ok(this.#wasRevoked || this.wasForcedNow || !held.revoked, `${this.what} reports a false revocation`);
     if (this.#isTooLong(held)) {
       this.#context.run.hit("a holder exceeds its time");
       return assert.ok(this.#context.run.world.nowMs >= this.#holdEndMs - CLOCK_GAIN_MS, `${this.what} is lost early`);

@@ -1,5 +1,9 @@
 /** The locks as one list of claims in the order of their arrival, which is searched from the front after each step. */
 
+import { LEASE_CLAIM } from "../../../packages/lock/src/machine/claim.ts";
+
+export const SESSION_TTL_MS = 1_500;
+
 export interface Step {
   readonly revision: number;
   readonly logTimeMs: number;
@@ -14,9 +18,21 @@ export interface Wish {
   readonly delayMs: number;
   readonly sessionTtlMs: number;
   readonly value: string;
+  /** Only a request for a lease has it. */
+  readonly ttlMs?: number;
+  readonly deadline?: { readonly ttlMs: number; readonly secret: string };
+}
+
+export interface LeaseKey {
+  readonly sequence: number;
+  readonly secret: string;
+  readonly locks: readonly string[];
 }
 
 export interface Claim extends Wish {
+  /** The revision that has created it. */
+  readonly sequence: number;
+  readonly isLease?: true;
   readonly session: number;
   readonly claim: number;
   readonly state: "queued" | "held" | "revoked" | "lost";
@@ -29,7 +45,8 @@ export interface Claim extends Wish {
 
 export type Claims = readonly Claim[];
 
-export type Outcome = "made" | "busy" | "permits-differ" | "waiters-max" | "claims-per-session-max" | "locks-max";
+export type Outcome =
+  "made" | "busy" | "permits-differ" | "secret-in-use" | `${"waiters" | "claims-per-session" | "locks" | "leases"}-max`;
 
 /** The locks and claims of the cluster itself, which count towards the limits. */
 export interface Foreign {
@@ -42,6 +59,7 @@ const DEFAULT_LIMITS = {
   waitersMax: 10_000,
   claimsPerSessionMax: 10_000,
   claimsMax: 200_000,
+  leasesMax: 50_000,
   auditMax: 256,
   describedMax: 16,
   forcedMax: 100,
@@ -54,7 +72,27 @@ export function limitsOf(low: Readonly<Record<string, number>>): Limits {
 }
 
 export const DESCRIBED_VALUE_LENGTH = 256;
-const UNSHOWN = ["names", "permitsMax", "delayMs", "valueRevision"];
+const UNSHOWN = ["names", "permitsMax", "delayMs", "valueRevision", "sequence", "ttlMs", "deadline"];
+
+export function wishOf(names: readonly string[], options, owner: string): Wish {
+  const { mode, shared = mode === "shared", permits, delayMs = 1_000, value = owner, ttlMs } = options;
+  return {
+    names: names.toSorted(),
+    mode: permits ? "permits" : shared ? "shared" : "exclusive",
+    permits: permits?.take ?? 0,
+    permitsMax: permits?.of ?? 0,
+    delayMs,
+    sessionTtlMs: SESSION_TTL_MS,
+    value,
+    ttlMs,
+  };
+}
+
+const hasSecret = ({ deadline, state }: Claim): boolean => Boolean(deadline?.secret) && state !== "lost";
+export const findBySecret = (claims: Claims, secret?: string) =>
+  claims.find((claim) => hasSecret(claim) && claim.deadline!.secret === secret);
+const termsOf = ({ names, mode, permits, permitsMax, deadline }: Wish) =>
+  JSON.stringify([names, mode, permits, permitsMax, deadline]);
 
 export const holds = (claim?: Claim): boolean => claim?.state === "held" || claim?.state === "revoked";
 const waits = ({ state }: Claim): boolean => state === "queued";
@@ -93,15 +131,25 @@ export class PlainLocks {
 
   acquire(wish: Wish, session: number, number: number, mayWait: boolean, step: Step, foreign: Foreign): Outcome {
     const { claims, limits } = this;
-    const own = claims.filter((each) => each.session === session && each.state !== "lost");
-    if (own.length >= limits.claimsPerSessionMax) return "claims-per-session-max";
+    const first = findBySecret(claims, wish.deadline?.secret);
+    if (first !== undefined) return this.#repeat(first, wish, session, number, mayWait, step);
+    if (this.#isFull(session)) return "claims-per-session-max";
+    if (wish.deadline?.secret && claims.filter(hasSecret).length >= limits.leasesMax) return "leases-max";
     if (claims.length + foreign.claims >= limits.claimsMax) return "locks-max";
     const differs = (name: string) => ![0, wish.permitsMax].includes(sizeOf(this.claims, name));
     if (wish.mode === "permits" && wish.names.some(differs)) return "permits-differ";
     const inUse = new Set([...claims, wish].flatMap(({ names }) => names));
     if (inUse.size + foreign.locks > limits.locksMax) return "locks-max";
     const times = { valueRevision: step.revision, queuedAtMs: step.logTimeMs, grantedAtMs: 0, endsAtMs: 0 };
-    const claim: Claim = { ...wish, session, claim: number, state: "queued", token: 0, ...times };
+    const claim: Claim = {
+      ...wish,
+      sequence: step.revision,
+      session,
+      claim: number,
+      state: "queued",
+      token: 0,
+      ...times,
+    };
     const isFree = mayHave([...claims, claim], claim);
     if (!isFree && !mayWait) {
       this.counts.busyTries += 1;
@@ -110,7 +158,37 @@ export class PlainLocks {
     if (wish.names.some((name) => claimsOf(claims, name).filter(waits).length >= limits.waitersMax))
       return "waiters-max";
     this.claims = [...this.claims, claim];
+    this.grant(step);
+    this.collect(this.claims.at(-1)!, step);
     return "made";
+  }
+
+  #repeat(first: Claim, wish: Wish, session: number, number: number, mayWait: boolean, step: Step): Outcome {
+    if (termsOf(first) !== termsOf(wish)) return "secret-in-use";
+    if (!first.isLease) {
+      if (waits(first) && !mayWait) return "busy";
+      if (this.#isFull(session)) return "claims-per-session-max";
+      this.change(first, { session, claim: number });
+    }
+    this.collect(findBySecret(this.claims, wish.deadline!.secret)!, step);
+    return "made";
+  }
+
+  #isFull(session: number): boolean {
+    const own = this.claims.filter((each) => each.session === session && each.state !== "lost");
+    return own.length >= this.limits.claimsPerSessionMax;
+  }
+
+  /** Starts the deadline of a held claim, or postpones it. */
+  collect(claim: Claim, { logTimeMs }: Step, ttlMs = claim.deadline?.ttlMs): void {
+    if (claim.state !== "held" || ttlMs === undefined) return;
+    const asLease = hasSecret(claim) && { session: claim.sequence, claim: LEASE_CLAIM, isLease: true };
+    this.change(claim, { endsAtMs: Math.max(claim.endsAtMs, logTimeMs + ttlMs), ...asLease });
+  }
+
+  findByKey({ sequence, secret, locks }: LeaseKey): Claim | undefined {
+    const claim = findBySecret(this.claims, secret);
+    return claim && [0, claim.sequence].includes(sequence) && claim.names.join() === locks.join() ? claim : undefined;
   }
 
   change(claim: Claim, changes: Partial<Claim>): void {
@@ -137,6 +215,7 @@ export class PlainLocks {
 
   advance(step: Step): void {
     for (const claim of this.claims.filter(({ endsAtMs }) => endsAtMs > 0 && endsAtMs <= step.logTimeMs)) {
+      if (claim.state === "held") this.counts.ended += claim.names.length;
       if (claim.state === "lost") this.remove(claim);
       else this.#lose(claim, step);
     }
@@ -149,7 +228,8 @@ export class PlainLocks {
       .slice(0, this.limits.forcedMax)
       .map((claim) => {
         if (claim.state === "held") this.counts.forced += claim.names.length;
-        const endsAtMs = now ? 0 : claim.endsAtMs || logTimeMs + claim.sessionTtlMs;
+        const confirmedUntilMs = claim.isLease ? Infinity : logTimeMs + claim.sessionTtlMs;
+        const endsAtMs = now ? 0 : Math.min(claim.endsAtMs || Infinity, confirmedUntilMs);
         if (now) this.remove(claim);
         else this.change(claim, { state: "revoked", endsAtMs });
         return { session: claim.session, claim: claim.claim, token: claim.token, endsAtMs };
@@ -209,6 +289,6 @@ export function isHeldUnder(claims: Claims, name: string, token: number): boolea
 export function leaderOf(claims: Claims, name: string) {
   const [first] = claimsOf(claims, name).filter(holds).sort(byToken);
   if (first === undefined) return null;
-  const { session, token, value, valueRevision, endsAtMs } = first;
-  return { session, token, value, valueRevision, endsAtMs };
+  const { session, token, value, valueRevision, state, endsAtMs } = first;
+  return { session, token, value, valueRevision, endsAtMs: state === "revoked" ? endsAtMs : 0 };
 }

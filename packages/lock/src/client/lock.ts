@@ -63,7 +63,7 @@ export interface LockClientOptions {
    */
   readonly owner?: string;
   /** Returns 32 hexadecimal digits for the id of a lease. The default is a cryptographic source; only a simulation has another. */
-  readonly drawSecret?: () => string;
+  readonly drawSecret?: (() => string) | undefined;
 }
 
 /**
