@@ -38,7 +38,7 @@ const LIMITS = {
   "locks.waitersMax": [1, 2],
   "locks.claimsPerSessionMax": [3],
   "locks.claimsMax": [5],
-  "locks.leasesMax": [2],
+  "locks.leasesMax": [3],
   "locks.confirmedMax": [1, 1, 2],
   "locks.auditMax": [1, 2],
   "locks.describedMax": [1, 2],

@@ -17,20 +17,15 @@ interface PlainClaim {
   readonly wants: readonly Want[];
   readonly delayMs: number;
   readonly sessionTtlMs: number;
-  readonly deadline: { readonly ttlMs: number; readonly secret: string } | undefined;
+  deadline: { readonly ttlMs: number; readonly secret: string } | undefined;
   state: "queued" | "held" | "revoked" | "lost";
   token: number;
+  /** The longest time to live that it has been given. */
+  longestMs: number;
   endsAtMs: number;
 }
 
 const isLease = ({ id, state }: PlainClaim): boolean => id === LEASE_CLAIM && state !== "lost";
-
-/** An image with leases has the revision of its log. */
-class LogWithPosition extends LogOfOne {
-  override context(): ReturnType<LogOfOne["context"]> {
-    return { ...super.context(), position: this };
-  }
-}
 
 function compatible(want: Want, others: readonly Want[]): boolean {
   if (want.mode === "exclusive") return others.length === 0;
@@ -68,11 +63,12 @@ class PlainLocks {
     );
   }
 
-  grantAll(revision: number): void {
+  grantAll({ revision, logTimeMs }: LogOfOne): void {
     this.claims.forEach((claim, index) => {
       if (claim.state !== "queued" || !this.canHave(claim, this.claims.slice(0, index))) return;
       claim.state = "held";
       claim.token = revision;
+      if (claim.deadline?.secret === "") this.collect(claim, logTimeMs);
       for (const { lock } of claim.wants) this.grants.push({ lock, token: revision, sequence: claim.sequence });
     });
   }
@@ -89,7 +85,16 @@ class PlainLocks {
   collect(claim: PlainClaim, logTimeMs: number, ttlMs = claim.deadline?.ttlMs): void {
     if (claim.state !== "held" || ttlMs === undefined) return;
     claim.endsAtMs = Math.max(claim.endsAtMs, logTimeMs + ttlMs);
+    claim.longestMs = Math.max(claim.longestMs, ttlMs);
     if (claim.deadline!.secret !== "") [claim.session, claim.id] = [claim.sequence, LEASE_CLAIM];
+  }
+
+  /** @param findEndMs - returns until when a holder may rely on its lease. */
+  loseLeases(findEndMs: (lease: PlainClaim) => number): void {
+    for (const claim of this.claims.filter(({ deadline, state }) => deadline?.secret && state !== "lost")) {
+      if (isLease(claim)) [claim.state, claim.endsAtMs] = ["lost", findEndMs(claim) + claim.delayMs];
+      else claim.deadline = undefined;
+    }
   }
 
   lose(claim: PlainClaim, logTimeMs: number): void {
@@ -179,7 +184,7 @@ const CONDITIONS = [
   "a repetition has other terms",
   "an old id has the secret of a claim",
   "a revoked lease is not extended",
-  "a restore revokes a lease",
+  "a restore ends a lease",
   "a loss ends a lease",
 ];
 
@@ -206,16 +211,19 @@ function acquire(
   let claim = own ?? plain.findBySecret(deadline?.secret);
   if (claim === undefined) {
     const terms = { session, id, wants, delayMs, sessionTtlMs, deadline };
-    claim = { sequence: log.revision, ...terms, state: "queued", token: 0, endsAtMs: 0 };
+    claim = { sequence: log.revision, ...terms, state: "queued", token: 0, longestMs: 0, endsAtMs: 0 };
     if (!wait && !plain.canHave(claim, plain.claims)) {
       assert.ok(result.kind === "busy");
       if (result.delayedUntilMs > 0) seen.add("busy by delay");
       return;
     }
     plain.claims.push(claim);
-    plain.history.push(claim);
-    plain.grantAll(log.revision);
-  } else if (JSON.stringify([claim.wants, claim.deadline]) !== JSON.stringify([wants, deadline])) {
+    plain.history.push({ ...claim });
+    plain.grantAll(log);
+  } else if (
+    JSON.stringify([claim.wants, claim.deadline]) !== JSON.stringify([wants, deadline]) ||
+    (own === undefined && claim.delayMs !== delayMs)
+  ) {
     if (own === undefined) seen.add("a repetition has other terms");
     return assert.deepEqual(result, { kind: "refused", reason: own ? "claim-in-use" : "secret-in-use" });
   } else if (isLease(claim)) {
@@ -309,7 +317,7 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
         }
       }
       // The client's next session reuses the same number, which keeps the space of states small.
-      plain.grantAll(log.revision);
+      plain.grantAll(log);
       log.liveSessions.add(what.session);
       return;
     }
@@ -324,7 +332,7 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
             plain.lose(claim, log.logTimeMs);
           }
         }
-        plain.grantAll(log.revision);
+        plain.grantAll(log);
         compare(log, plain);
       }
       log.advanceTo(toMs);
@@ -354,26 +362,22 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
       log.machine = log.restored();
       log.revision += 1_000;
       lockMachine.lockKeeper!(log.machine).noteRestored!(log.revision);
-      for (const claim of plain.claims.filter(isLease)) {
-        claim.state = "revoked";
-        seen.add("a restore revokes a lease");
-      }
+      if (plain.claims.some(isLease)) seen.add("a restore ends a lease");
+      plain.loseLeases(({ endsAtMs }) => endsAtMs);
       return;
     }
     case "lose-entries": {
-      const leases = plain.claims.filter(isLease);
-      const spansMs = leases.flatMap(({ deadline, endsAtMs }) => [deadline!.ttlMs, endsAtMs - log.logTimeMs]);
-      assert.equal(lockMachine.lockKeeper!(log.machine).findLongestLeaseMs!(log.logTimeMs), Math.max(0, ...spansMs));
-      log.revision += 1;
+      const spansMs = SECRETS.map((each) => plain.findBySecret(each)).map(
+        (claim) => claim?.longestMs || claim?.deadline!.ttlMs || 0,
+      );
+      assert.equal(lockMachine.lockKeeper!(log.machine).findLongestLeaseMs!(), Math.max(...spansMs));
       log.machine.entriesLost!(log.now(0));
-      for (const claim of leases) {
-        plain.lose(claim, log.logTimeMs);
-        seen.add("a loss ends a lease");
-      }
+      if (plain.claims.some(isLease)) seen.add("a loss ends a lease");
+      plain.loseLeases(({ longestMs }) => log.logTimeMs + longestMs);
       break;
     }
   }
-  plain.grantAll(log.revision);
+  plain.grantAll(log);
 }
 
 function compare(log: LogOfOne, plain: PlainLocks): void {
@@ -400,7 +404,7 @@ test("the machine does what a plain list of claims, searched from the front, wou
   const seen = new Set<string>();
   await fc.assert(
     fc.property(fc.array(action, { minLength: 1, maxLength: 60, size: "max" }), (actions) => {
-      const log = new LogWithPosition();
+      const log = new LogOfOne();
       const plain = new PlainLocks();
       for (const what of actions) {
         perform(log, plain, seen, what);

@@ -300,8 +300,6 @@ export class Acquisition {
     const held = (this.held = run.cover("HeldLock", granted, ["handleStatus", "checkClocks"]));
     this.#isAnswered = true;
     this.#holdEndMs = run.world.nowMs + this.#holdMsMax;
-    const hasDeadline = this.#holdMsMax === Infinity || this.claim?.endsAtMs !== 0;
-    assert.ok(hasDeadline, `${this.what} is held, but its deadline has not started`);
     assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.what} is granted`);
     assert.ok(holds(this.claim) || this.wasForcedNow || this.#isExcused(), `${this.what} has an old grant`);
     if (!holds(this.claim)) this.#judgeEnd();

@@ -19,7 +19,7 @@ export interface Blame {
  * @param describedMax - a client sees only so many holders of a lock, and may then even miss its own grant.
  */
 export function findBlamed({ reason, detail }: Blame, claims: Claims, wanted: Claim, describedMax: number) {
-  const queued = claims.find(({ session, claim }) => session === wanted.session && claim === wanted.claim);
+  const queued = claims.findLast(({ session, claim }) => session === wanted.session && claim === wanted.claim);
   const claim = queued ?? wanted;
   const occupants = occupantsOf(claims, detail.busyLock);
   const seesAll = occupants.length <= describedMax;

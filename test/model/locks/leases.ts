@@ -199,10 +199,10 @@ export class LeaseRequest {
     const findLeft = () => (this.isRepeatable ? this.claim : findBySecret(states.at(-1)!.claims, this.secret));
     const isGone = () => [undefined, "lost"].includes(findLeft()?.state) || this.#context.isExcused(this.caller);
     patience.keep(this.caller.client, `${this.what} leaves the log`, isGone);
-    if (!this.isRepeatable) return;
     if (reason.outcome === "unknown") return run.hit("the outcome of a request for a lease is unknown");
-    if (reason.code !== "LOCK_LOST")
-      patience.keep(this.caller.client, `${this.what} is not-applied, and makes no lease`, () => !this.wasServed);
+    if (reason.code === "LOCK_LOST") return;
+    const hasLease = () => (this.isRepeatable ? this.wasServed : findLeft()?.isLease);
+    patience.keep(null, `${this.what} is not-applied, and leaves no lease`, () => !hasLease());
   }
 
   #explains({ code, reason, detail, cause }): boolean {

@@ -91,8 +91,8 @@ export function wishOf(names: readonly string[], options, owner: string): Wish {
 const hasSecret = ({ deadline, state }: Claim): boolean => Boolean(deadline?.secret) && state !== "lost";
 export const findBySecret = (claims: Claims, secret?: string) =>
   claims.find((claim) => hasSecret(claim) && claim.deadline!.secret === secret);
-const termsOf = ({ names, mode, permits, permitsMax, deadline }: Wish) =>
-  JSON.stringify([names, mode, permits, permitsMax, deadline]);
+const termsOf = ({ names, mode, permits, permitsMax, delayMs, deadline }: Wish) =>
+  JSON.stringify([names, mode, permits, permitsMax, delayMs, deadline]);
 
 export const holds = (claim?: Claim): boolean => claim?.state === "held" || claim?.state === "revoked";
 const waits = ({ state }: Claim): boolean => state === "queued";
@@ -134,7 +134,8 @@ export class PlainLocks {
     const first = findBySecret(claims, wish.deadline?.secret);
     if (first !== undefined) return this.#repeat(first, wish, session, number, mayWait, step);
     if (this.#isFull(session)) return "claims-per-session-max";
-    if (wish.deadline?.secret && claims.filter(hasSecret).length >= limits.leasesMax) return "leases-max";
+    const leased = [...claims.filter(hasSecret), wish].flatMap(({ names }) => names);
+    if (wish.deadline?.secret && leased.length > limits.leasesMax) return "leases-max";
     if (claims.length + foreign.claims >= limits.claimsMax) return "locks-max";
     const differs = (name: string) => ![0, wish.permitsMax].includes(sizeOf(this.claims, name));
     if (wish.mode === "permits" && wish.names.some(differs)) return "permits-differ";
@@ -182,7 +183,8 @@ export class PlainLocks {
   /** Starts the deadline of a held claim, or postpones it. */
   collect(claim: Claim, { logTimeMs }: Step, ttlMs = claim.deadline?.ttlMs): void {
     if (claim.state !== "held" || ttlMs === undefined) return;
-    const asLease = hasSecret(claim) && { session: claim.sequence, claim: LEASE_CLAIM, isLease: true };
+    const sessionTtlMs = Math.max(ttlMs, claim.isLease ? claim.sessionTtlMs : 0);
+    const asLease = hasSecret(claim) && { session: claim.sequence, claim: LEASE_CLAIM, isLease: true, sessionTtlMs };
     this.change(claim, { endsAtMs: Math.max(claim.endsAtMs, logTimeMs + ttlMs), ...asLease });
   }
 
@@ -245,7 +247,8 @@ export class PlainLocks {
     for (const claim of this.claims) {
       if (!mayHave(this.claims, claim)) continue;
       if (claim.valueRevision < step.revision) this.#countWait(claim, "granted", step);
-      this.change(claim, { state: "held", token: step.revision, grantedAtMs: step.logTimeMs });
+      const endsAtMs = claim.deadline?.secret === "" ? step.logTimeMs + claim.deadline.ttlMs : 0;
+      this.change(claim, { state: "held", token: step.revision, grantedAtMs: step.logTimeMs, endsAtMs });
     }
   }
 
