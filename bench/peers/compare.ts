@@ -107,10 +107,8 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
       rows.push(...rowsOf(runs));
       for (const name of choose(TAIL_CASES)) rows.push(...(await compareTails(name, systems, inFolder)));
     }
-    for (const name of choose(LOCK_CASES)) {
-      const finders = { Redlock: () => findLockPeer("Redlock"), etcd: () => findLockPeer("etcd") };
-      rows.push(...(await compareLocks(name, findSystems(inFolder, finders), inFolder)));
-    }
+    for (const name of choose(LOCK_CASES))
+      rows.push(...(await compareLocks(name, findLockSystems(name, inFolder), inFolder)));
     for (const name of choose(LIBRARY_CASES)) rows.push(...(await compareLibraries(name, options.library, inFolder)));
     return { rounds: options.rounds, rows };
   } finally {
@@ -131,6 +129,14 @@ function findSystems(
     else systems.set(name, system);
   }
   return systems;
+}
+
+function findLockSystems(name: string, options: Parameters<typeof findSystems>[0]): Map<string, System> {
+  if (LOCK_CASES[name]!.isOverHttp !== true)
+    return findSystems(options, { Redlock: () => findLockPeer("Redlock"), etcd: () => findLockPeer("etcd") });
+  const systems = findSystems(options, { etcd: () => findLockPeer("etcd", true) });
+  const etcd = systems.get("etcd");
+  return etcd === undefined ? systems : systems.set("etcd txn", { ...etcd, lockClient: "etcd txn" });
 }
 
 async function runAll(systems: ReadonlyMap<string, System>, options: PeersOptions): Promise<Runs> {

@@ -1,4 +1,4 @@
-/** Compares the lock service with Redlock and etcd, each through its usual Node client: under load, and at rest. */
+/** Compares the lock service with Redlock and etcd, each through its usual Node client or over HTTP: under load, and at rest. */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -20,6 +20,7 @@ import {
 } from "./systems.ts";
 
 interface LockCase {
+  readonly isOverHttp?: boolean;
   readonly connections: number;
   /** They follow each other on the same servers. Those without a name are not reported. */
   readonly steps: readonly (Step & { readonly phase?: string })[];
@@ -43,6 +44,18 @@ export const LOCK_CASES: Readonly<Record<string, LockCase>> = {
     fields: ["opsPerSecond", "p50Ms", "p99Ms", "cpuMicrosPerOp", "residentMiB"],
     compared: "opsPerSecond",
   },
+  "http-locks": {
+    isOverHttp: true,
+    connections: 64,
+    steps: [
+      { callers: 64, seconds: 5 },
+      { phase: "cold", callers: 64, seconds: 5 },
+      { callers: 64, seconds: 15 },
+      { phase: "warm", callers: 64, seconds: 5 },
+    ],
+    fields: ["opsPerSecond", "p50Ms", "p99Ms", "cpuMicrosPerOp"],
+    compared: "opsPerSecond",
+  },
   rest: {
     connections: 1,
     // The client takes one lock, and stays connected.
@@ -59,13 +72,14 @@ export const LOCK_CASES: Readonly<Record<string, LockCase>> = {
 const CLIENTS = fileURLToPath(new URL("clients", import.meta.url));
 
 /** Returns the reason instead if the peer's server or client is missing. */
-export function findLockPeer(peer: "Redlock" | "etcd"): System | string {
+export function findLockPeer(peer: "Redlock" | "etcd", isOverHttp: boolean = false): System | string {
   const { program, debian, start } =
     peer === "etcd"
       ? { program: "etcd", debian: "etcd-server", start: startEtcd }
       : { program: "redis-server", debian: "redis-server", start: startRedis };
   if (spawnSync(program, ["--version"]).status !== 0) return `${program} does not start: install Debian's ${debian}`;
-  if (!existsSync(join(CLIENTS, "node_modules"))) return `its client is missing: run npm ci --prefix ${CLIENTS}`;
+  if (!isOverHttp && !existsSync(join(CLIENTS, "node_modules")))
+    return `its client is missing: run npm ci --prefix ${CLIENTS}`;
   return { loadCommand: NODE_LOAD, lockClient: peer, start };
 }
 
@@ -97,11 +111,12 @@ export async function compareLocks(
   systems: ReadonlyMap<string, System>,
   { folder, rounds }: { readonly folder: string; readonly rounds: number },
 ): Promise<object[]> {
-  const { connections, steps, fields, compared } = LOCK_CASES[name]!;
+  const { isOverHttp = false, connections, steps, fields, compared } = LOCK_CASES[name]!;
+  const operation = isOverHttp ? "http-lock" : "lock";
   const runs = new Map([...systems.keys()].map((system) => [system, [] as StepResult[][]]));
   for (let round = 1; round <= rounds; round++) {
     for (const [systemName, system] of systems) {
-      const results = await measure(system, { operation: "lock", connections, keys: 1, valueBytes: 0, steps }, folder);
+      const results = await measure(system, { operation, connections, keys: 1, valueBytes: 0, steps }, folder);
       runs.get(systemName)!.push(results);
       const figures = results.filter((_, at) => steps[at]!.phase !== undefined).map((each) => rounded(each[compared]));
       process.stderr.write(`round ${round}, ${name}, ${systemName}: ${figures.join(" ")}\n`);

@@ -7,6 +7,7 @@ import { createHistogram } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { WebSocket } from "ws";
+import { connectHttp } from "./http-locks.mjs";
 import { connectEtcd, connectRedlock } from "./lock-clients.mjs";
 
 /** @type {import("./systems.ts").Plan} */
@@ -128,6 +129,10 @@ async function connectBare() {
 
 /** @param {number} connection @returns {Promise<Call>} */
 async function connect(connection) {
+  if (operation === "http-lock") {
+    const takeLock = await connectHttp(/** @type {string} */ (endpoints[connection % endpoints.length]), lockClient);
+    return (caller) => takeLock(lockOf(caller));
+  }
   if (checkout !== undefined) return connectQuorate(checkout, connection);
   if (lockClient === undefined) return connectBare();
   const takeLock = lockClient === "Redlock" ? connectRedlock(endpoints) : connectEtcd(endpoints);

@@ -18,7 +18,7 @@ const SHOP_OPERATIONS = ["change", "transfer"] as const;
 
 export interface Load {
   readonly operation:
-    "put" | "get" | "lock" | "call" | "watch" | "insert" | "update" | (typeof SHOP_OPERATIONS)[number];
+    "put" | "get" | "lock" | "http-lock" | "call" | "watch" | "insert" | "update" | (typeof SHOP_OPERATIONS)[number];
   readonly connections: number;
   /** The number of keyed groups. The default is that of three nodes, 1. With more, each transfer uses two. */
   readonly groups?: number;
@@ -76,8 +76,8 @@ export interface Nodes {
 export interface System {
   readonly loadCommand: readonly [string, ...string[]];
   readonly checkout?: string;
-  /** Selects a client of `lock-clients.mjs`. */
-  readonly lockClient?: "Redlock" | "etcd" | undefined;
+  /** Selects a client of `lock-clients.mjs`, or a way of `http-locks.mjs`. */
+  readonly lockClient?: "Redlock" | "etcd" | "etcd txn" | undefined;
   /** For the search of its best rate, if it cannot take any number of callers, or is warm sooner than V8. */
   readonly callersMax?: number;
   readonly warmUpSeconds?: number;
