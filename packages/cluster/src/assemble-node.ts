@@ -240,8 +240,8 @@ export class AssembledNode {
    * process, without a network, so it needs neither a token nor a certificate. The node passes the
    * calls on to the leader.
    */
-  connectInProcess(): Quorate {
-    const { cluster, id, peers, clock, ownSessionTtlMs = OWN_SESSION_TTL_MS, hooks } = this.#options;
+  connectInProcess(sessionTtlMs: number = this.#options.ownSessionTtlMs ?? OWN_SESSION_TTL_MS): Quorate {
+    const { cluster, id, peers, clock, hooks } = this.#options;
     const dial = dialInProcess({ clock, cluster, port: this.clients });
     const createDial = (): typeof dial => hooks.wrapOwnDial?.(dial) ?? dial;
     const purpose = `own client ${++this.#ownClientCount}`;
@@ -249,7 +249,7 @@ export class AssembledNode {
     const idSeed = random48Bits(this.#options.idSeed ?? this.#options.seed, purpose);
     return connectFrom(
       { clock, createDial, seed, idSeed, owner: `node ${id}`, staysAtOneNode: true },
-      { endpoints: [peers.endpoints.get(id)!], sessionTtlMs: ownSessionTtlMs },
+      { endpoints: [peers.endpoints.get(id)!], sessionTtlMs },
     );
   }
 

@@ -53,6 +53,7 @@ export { SnapshotLeases } from "./transactions/snapshot-leases.ts";
 export { type BackupSources, findSources } from "./transactions/backup-sources.ts";
 export { blameGroup, freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export { callEffects, callGroup, queryGroup } from "./runtime/group-calls.ts";
+export { OwnClient } from "./runtime/own-client.ts";
 export { promiseOf } from "./runtime/promise-of.ts";
 export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";
 export { readForecast } from "./admin/read-forecast.ts";

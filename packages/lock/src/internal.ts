@@ -13,6 +13,7 @@ export type {
   LockClient,
   LockListing,
 } from "./client/lock-client.ts";
+export { LEASE_RULES } from "./client/arguments.ts";
 export { decodeLeaseId } from "./client/lease-id.ts";
 export type { ClaimState, LockMode, Want } from "./machine/claim.ts";
 export type { ForcedClaim, LockCommand, LockRefusal, LockResult } from "./machine/command.ts";

@@ -209,8 +209,8 @@ export interface NodeOptions {
   readonly origins?: readonly string[];
   /**
    * Handles HTTP requests for all paths that the node does not serve itself (`/`, `/live.json`,
-   * `/livez`, `/readyz`, `/metrics`). This function must check who may send them. By default, the
-   * node replies with 404.
+   * `/livez`, `/readyz`, `/metrics`, and the five paths of locks in `/v1/lock/`). This function must
+   * check who may send them. By default, the node replies with 404.
    */
   readonly http?: (request: IncomingMessage, response: ServerResponse) => void;
 }

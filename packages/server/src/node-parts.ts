@@ -25,6 +25,7 @@ import { computeRowFilesMax, connectionLimits, describeLowFileLimit } from "./co
 import { type EtcdListener, listenForEtcd } from "./etcd-listener.ts";
 import { guardCallback } from "./guard-callback.ts";
 import { checkReadiness, type HealthContext, type Readiness } from "./http/health.ts";
+import { LockApi } from "./http/locks/lock-api.ts";
 import { createNodePages } from "./http/node-pages.ts";
 import type { HttpHandler } from "./http/pages.ts";
 import { entryDescriber } from "./live/describe-entry.ts";
@@ -77,6 +78,7 @@ export class NodeParts {
   readonly #trace: LogTrace;
   readonly #transport: NodePeerTransport;
   readonly #node: AssembledNode;
+  readonly #lockApi: LockApi;
   /** `null` until the port is open. */
   #memory: MemoryGuard | null = null;
   #stopMemoryChecks: () => void = () => undefined;
@@ -103,6 +105,7 @@ export class NodeParts {
     this.#addressesFile = new AddressesFile(options.data);
     this.#transport = this.#createTransport();
     this.#node = this.#assemble();
+    this.#lockApi = this.#createLockApi();
     this.#trace = new LogTrace(entryDescriber(this.#node.machines.definitions));
   }
 
@@ -179,6 +182,7 @@ export class NodeParts {
   async close(): Promise<void> {
     if (this.#node.replica !== null) this.#observation.emit({ kind: "stopping" });
     this.#etcd?.port.turnAway();
+    await this.#lockApi.stop();
     await this.#node.handOver();
     this.#observation.stop();
     await this.#node.close();
@@ -222,6 +226,7 @@ export class NodeParts {
   }
 
   async #release(): Promise<void> {
+    await this.#lockApi.stop();
     this.#unreachable?.stop();
     this.#stopMemoryChecks();
     this.#security.close();
@@ -403,7 +408,7 @@ export class NodeParts {
       ...parseHostAndPort(this.#settings.address),
       peers: this.#transport,
       clients: this.#node.clients,
-      http: this.#pages(),
+      http: this.#lockApi.before(this.#pages()),
       hasDescriptors: () => this.#descriptors.refill(),
       limits: connectionLimits(this.#options, this.#settings),
       ...(tls === undefined ? {} : { tls: tls() }),
@@ -460,6 +465,20 @@ export class NodeParts {
     };
   }
 
+  #createLockApi(): LockApi {
+    const node = this.#node;
+    return new LockApi({
+      clock: this.#clock,
+      access: this.#security.access,
+      endpoints: this.#transport.endpoints,
+      origins: this.#settings.origins,
+      limits: { ...NET_LIMITS, ...connectionLimits(this.#options, this.#settings) },
+      waitsFor: () => (node.replica === null ? node.waitsFor() : ""),
+      connect: (sessionTtlMs) => node.connectInProcess(sessionTtlMs),
+      triage: (error) => node.bugs.triage("locks over HTTP", error),
+    });
+  }
+
   #pages(): HttpHandler {
     return createNodePages({
       options: this.#options,
@@ -483,6 +502,7 @@ export class NodeParts {
       transport: this.#transport,
       clients: this.#node.clients,
       etcd: { connections: this.#etcd?.port.connectionCount ?? 0, calls: this.#node.etcd.face?.calls ?? [] },
+      lockReplies: this.#lockApi.replies,
       memory: this.#memory!,
       counters: this.#counters(),
       certificateEndsMs: this.#security.certificateEndsMs(),

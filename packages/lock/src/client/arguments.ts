@@ -20,12 +20,14 @@ const name = text(1, LOCK_NAME_LENGTH_MAX);
 const names = anyOf(name, listOf(name, 1, LOCKS_PER_CLAIM_MAX));
 const permitCount = wholeNumber(1, PERMITS_MAX);
 const value = argument.bytes(VALUE_BYTES_MAX);
-const queueOptions = { ...CALL_OPTIONS, delayMs: wholeNumber(0, DELAY_MS_MAX), onDelayed: callback, ifAvailable: flag };
+const delayMs = wholeNumber(0, DELAY_MS_MAX);
+const permits = knownFields({ take: permitCount, of: permitCount });
+const queueOptions = { ...CALL_OPTIONS, delayMs, onDelayed: callback, ifAvailable: flag };
 const waitOptions = { ...queueOptions, holdMsMax: duration };
 const modeOptions = {
   shared: flag,
   mode: argument.oneOf("exclusive", "shared"),
-  permits: knownFields({ take: permitCount, of: permitCount }),
+  permits,
   value,
 };
 const acquireOptions = options({ ...waitOptions, ...modeOptions });
@@ -44,6 +46,11 @@ const leaseOptions = knownFields({
 const WORK_IN_TRANSACT =
   "Remove it. So that the work under the lock takes effect once, do it within q.transact(run, { idempotencyKey, request })";
 const oneLeader: argument.ArgumentRule = (given) => (given === false ? "" : "absent, because only one client leads");
+
+/** The rules that also hold for leases over HTTP. */
+export const LEASE_RULES: Readonly<
+  Record<"name" | "names" | "ttlMs" | "permits" | "delayMs" | "requestId", argument.ArgumentRule>
+> = { name, names, ttlMs, permits, delayMs, requestId };
 
 export const LOCK_CLIENT_ARGUMENTS: Signature = {
   caller: argument.fields({}),

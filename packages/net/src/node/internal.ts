@@ -5,7 +5,7 @@ export { listen, type Listener } from "./listen.ts";
 export type { ListenOptions } from "./listen-options.ts";
 export { createPeerTransport, type NodePeerTransport, type NodePeerTransportOptions } from "./peer-transport.ts";
 export { type CertificateOwner, type NodeTls } from "./tls.ts";
-export { isNodeHost, isNodeOrigin } from "./origins.ts";
+export { isNodeHost, isNodeOrigin, isWelcomeOrigin } from "./origins.ts";
 export { type LinkShapes, shapeLinks } from "./shaped-links.ts";
 export { readCertificateOwner, readOwner, formatOwnerUri } from "./tls.ts";
 export { isLoopback } from "./loopback.ts";

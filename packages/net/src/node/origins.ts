@@ -13,6 +13,16 @@ export function isAllowedOrigin(origin: string, host: string | undefined, origin
   return page.host === host && isLocalOrNumeric(page.hostname);
 }
 
+/** Returns whether a web page from `origin` may act as a client, over a WebSocket or plain HTTP. */
+export function isWelcomeOrigin(
+  origin: string,
+  host: string | undefined,
+  origins: readonly string[],
+  endpoints: Iterable<string>,
+): boolean {
+  return isAllowedOrigin(origin, host, origins) || isNodeOrigin(origin, endpoints);
+}
+
 /**
  * Returns whether a node of the cluster served the web page from `origin`. Such a page connects to
  * all nodes, so that it keeps working when the node that served it stops.

@@ -12,7 +12,7 @@ import { requireNodeCertificate } from "./certified-peer.ts";
 import { toCountedAddress } from "./client-address.ts";
 import { guardClient } from "../server/client-guard.ts";
 import type { ListenOptions } from "./listen-options.ts";
-import { isNodeOrigin, isAllowedOrigin } from "./origins.ts";
+import { isWelcomeOrigin } from "./origins.ts";
 import { wrapNodeSocket } from "./socket.ts";
 import { readCertificateOwner, type CertificateOwner } from "./tls.ts";
 
@@ -144,10 +144,7 @@ export class WebSocketUpgrades {
       return origin === undefined ? null : forbidden("refused-origin", "peers are not web pages");
     }
     if (path === CLIENT_PATH && clients !== undefined) {
-      const isWelcome =
-        origin === undefined ||
-        isAllowedOrigin(origin, host, origins) ||
-        isNodeOrigin(origin, peers?.endpoints.values() ?? []);
+      const isWelcome = origin === undefined || isWelcomeOrigin(origin, host, origins, peers?.endpoints.values() ?? []);
       return isWelcome
         ? null
         : forbidden("refused-origin", `pages of ${origin} may not connect: add this origin to \`origins\``);

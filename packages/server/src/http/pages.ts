@@ -79,7 +79,7 @@ async function replyOf(page: HttpPage, request: IncomingMessage): Promise<HttpRe
   }
 }
 
-function send(response: ServerResponse, { status, type, body }: HttpReply): void {
+export function send(response: ServerResponse, { status, type, body }: HttpReply): void {
   response.writeHead(status, {
     "content-type": type,
     "content-length": Buffer.byteLength(body),

@@ -26,6 +26,7 @@ export interface MetricSources {
   readonly transport: PeerTransport;
   readonly clients: ClientPort;
   readonly etcd: { readonly connections: number; readonly calls: Iterable<readonly [method: string, count: number]> };
+  readonly lockReplies: Iterable<readonly [status: number, count: number]>;
   readonly memory: Pick<MemoryGuard, "level" | "use" | "oversizedKeys">;
   readonly counters: Readonly<Record<string, number>>;
   /** When the certificate of the node expires, in milliseconds since 1970; `null` without TLS. */
@@ -529,6 +530,12 @@ export const METRICS: readonly Metric[] = [
     type: "counter",
     help: "Calls of etcd's API that this node has admitted, by method. A stream counts once.",
     read: ({ etcd }) => samplesBy("method", new Map([["Range", 0], ...etcd.calls])),
+  },
+  {
+    name: "quorate_http_lock_requests_total",
+    type: "counter",
+    help: "Requests for locks over HTTP that this node has answered, by status.",
+    read: ({ lockReplies }) => samplesBy("status", lockReplies),
   },
   {
     name: "quorate_client_requests_open",

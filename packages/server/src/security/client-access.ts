@@ -17,6 +17,7 @@ import {
 import { ALL_RIGHTS, isDeployFrame, withoutDeploys } from "./deploy-rights.ts";
 import { framePermissions } from "./frame-permissions.ts";
 import { countedPrefixes, coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
+import { lockPermission } from "./lock-permissions.ts";
 import { createPassSigner } from "./pass-signer.ts";
 import type { NameSet, Permission } from "./permission.ts";
 import { allowsRooms } from "./room-permissions.ts";
@@ -26,6 +27,12 @@ import { type Grants, hashOf, allowsRequests, type StoredToken } from "./tokens.
 const EXTEND = "quorate token extend NAME --app FILE";
 const SHARE = "for the shared idempotency keys and schedules: quorate token add NAME --app FILE --app-scope shared";
 const OPERATOR_RIGHTS = withoutDeploys(ALL_RIGHTS, "a certificate allows no deploy: use a token with --deploy");
+
+/** Whether a caller may use some locks over HTTP. `tokenName` is empty for a certificate. */
+export type LockVerdict =
+  | { readonly kind: "admitted"; readonly tokenName: string }
+  | { readonly kind: "forbidden"; readonly why: string }
+  | { readonly kind: "unknown" };
 
 /**
  * Admits clients by their token or certificate. A certificate of this cluster allows everything but a
@@ -40,6 +47,7 @@ export class ClientAccess implements Access {
   #tokensByName: ReadonlyMap<string, StoredToken> = new Map();
   /** Counts the sessions of all clients that use a token. The key is the hash of the token. */
   readonly #quotas = new Map<string, SessionQuota>();
+  readonly #changeListeners: (() => void)[] = [];
 
   /**
    * @param nowMs - returns monotonic milliseconds.
@@ -74,6 +82,12 @@ export class ClientAccess implements Access {
       }),
     );
     this.#tokensByName = new Map(Array.from(this.#tokens.values(), (token) => [token.name, token]));
+    for (const listener of this.#changeListeners) listener();
+  }
+
+  /** Calls `listener` each time the tokens have been replaced. */
+  onTokensChanged(listener: () => void): void {
+    this.#changeListeners.push(listener);
   }
 
   /** Removes the tokens that `tokens` lacks, or has with other rights. Adds none. Returns the names of the removed ones. */
@@ -130,6 +144,16 @@ export class ClientAccess implements Access {
     const { read, write } = token.admin ? ALL_KEYS : token;
     const isCurrent = (): boolean => this.#tokens.get(token.sha256) === token;
     return { read: [...read, ...write], write, isAdmin: token.admin, isCurrent };
+  }
+
+  /** Like `admit`, for one HTTP request. */
+  admitToLocks(credential: string, owner: CertificateOwner | null, locks: readonly string[]): LockVerdict {
+    if (credential === "") return this.#isOperator(owner) ? { kind: "admitted", tokenName: "" } : { kind: "unknown" };
+    const token = this.#tokens.get(hashOf(credential));
+    if (token === undefined) return { kind: "unknown" };
+    const missing = locks.map(lockPermission).find((permission) => !allows(token, permission));
+    if (missing === undefined) return { kind: "admitted", tokenName: token.name };
+    return { kind: "forbidden", why: `token "${token.name}" does not allow ${describe(missing)}` };
   }
 
   /** Returns whether a client may read an HTTP page that requires these permissions. */

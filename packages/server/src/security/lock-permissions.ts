@@ -52,6 +52,6 @@ export function lockWatchPermissions(watch: LockWatch): readonly Permission[] {
  */
 const ANY_LOCK: readonly Permission[] = [{ role: "any-lock" }];
 
-function lockPermission(name: string): Permission {
+export function lockPermission(name: string): Permission {
   return { role: "lock", names: { kind: "one", from: name } };
 }

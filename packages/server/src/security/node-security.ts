@@ -8,7 +8,7 @@ import { isLoopback } from "@quorate/sdk";
 import { ClientAccess } from "./client-access.ts";
 import { type EtcdCertificateFiles, EtcdCertificates } from "./etcd-certificates.ts";
 import type { Permission } from "./permission.ts";
-import type { StoredToken } from "./tokens.ts";
+import { readBearerToken, type StoredToken } from "./tokens.ts";
 import { type NodeCertificates, readNodeTls, TLS_FILES } from "./tls-folder.ts";
 import { watchFiles } from "./watch-files.ts";
 
@@ -114,8 +114,7 @@ export class NodeSecurity {
    */
   mayRead(permissions: readonly Permission[], { headers, socket }: IncomingMessage): boolean {
     if (this.access === undefined) return true;
-    const token = /^Bearer (\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
-    return this.access.mayRead(permissions, token, readCertificateOwner(socket));
+    return this.access.mayRead(permissions, readBearerToken(headers.authorization), readCertificateOwner(socket));
   }
 
   /**

@@ -66,6 +66,11 @@ export function newToken(): string {
   return TOKEN_PREFIX + randomBytes(32).toString("base64url");
 }
 
+/** Returns the token in the HTTP header `Authorization`; empty if there is none. */
+export function readBearerToken(header: string = ""): string {
+  return /^Bearer (\S+)$/i.exec(header)?.[1] ?? "";
+}
+
 /** Returns the hash under which a token is stored. */
 export function hashOf(token: string): string {
   return createHash("sha256").update(token).digest("hex");
