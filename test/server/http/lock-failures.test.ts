@@ -27,3 +27,8 @@ test("errors of the cluster keep their code and outcome, and never advise settle
     assert.match(failure.body.message, message);
   }
 });
+
+test("a wait that may have ended with a lease is not reported as a busy lock", () => {
+  const error = new QuorateError("DEADLINE", "unknown", "the lease may exist", {}, null, undefined, "lock-busy");
+  assert.equal(toFailure(error, "Repeat it.").status, 503);
+});

@@ -34,7 +34,8 @@ export function badRequest(message: string): HttpFailure {
 
 /** All HTTP callers of a node share one session, so a lock that "this client" holds is another caller's. */
 export function isBusy(error: unknown): boolean {
-  return error instanceof QuorateError && (error.reason === "lock-busy" || error.reason === "lock-held-by-self");
+  if (!(error instanceof QuorateError) || error.outcome !== "not-applied") return false;
+  return error.reason === "lock-busy" || error.reason === "lock-held-by-self";
 }
 
 /** @param repeatAdvice - says how to repeat the request after an outage. */
