@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { SQLInputValue } from "node:sqlite";
 import { type Dialect, type Generated, Kysely, sql, SqliteDialect } from "kysely";
 import { type Migration, Migrator } from "kysely/migration";
 import { kyselyDialect } from "quorate/sqlite";
@@ -40,9 +41,9 @@ function open(): Dialect {
     const statement = plain.prepare(text);
     return {
       reader: statement.columns().length > 0,
-      all: (values: readonly unknown[]) => statement.all(...values),
-      run: (values: readonly unknown[]) => statement.run(...values),
-      iterate: (values: readonly unknown[]) => statement.all(...values).values(),
+      all: (values: readonly unknown[]) => statement.all(...(values as SQLInputValue[])),
+      run: (values: readonly unknown[]) => statement.run(...(values as SQLInputValue[])),
+      iterate: (values: readonly unknown[]) => statement.all(...(values as SQLInputValue[])).values(),
     };
   }
   return new SqliteDialect({ database: { prepare, close: () => plain.close() } });
