@@ -53,8 +53,10 @@ for (const { name, format, command, ...runner } of sampleRows(RUNNERS)) {
     t.after(() => rmSync(folder, { recursive: true }));
     mkdirSync(join(folder, "node_modules"));
     symlinkSync(ROOT, join(folder, "node_modules/quorate"));
-    for (const library of ["fast-check", "pino"])
-      symlinkSync(join(ROOT, "node_modules", library), join(folder, "node_modules", library));
+    // Version 5 is an ES module, which Jest does not load by default.
+    const libraries = { "fast-check": name === "Jest" ? "fast-check-4" : "fast-check", pino: "pino" };
+    for (const [library, installed] of Object.entries(libraries))
+      symlinkSync(join(ROOT, "node_modules", installed), join(folder, "node_modules", library));
     const write = (file: string, code: string): void =>
       writeFileSync(
         join(folder, file),
