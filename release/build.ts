@@ -38,7 +38,7 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
 
 /** The libraries that an entry loads, and that exist only as ES modules. By default, Jest cannot `require` those. */
-const INLINED: ReadonlySet<string> = new Set(["@noble/hashes"]);
+const INLINED: ReadonlySet<string> = new Set(["@noble/hashes", "fast-check"]);
 
 interface Manifest {
   readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
@@ -129,6 +129,10 @@ async function buildForNode(): Promise<void> {
     write(path, withLoader(toOneByteText(code), relative(dirname(path), join(dist, LOADER_FILE))));
   }
   write(join(dist, LOADER_FILE), LOADER);
+  const licences = [...INLINED].map(
+    (name) => `${name}\n\n${readFileSync(join(root, "node_modules", name, "LICENSE"), "utf8")}`,
+  );
+  write(join(dist, "LICENSES.txt"), licences.join("\n"));
   write(join(dist, "package.json"), `{ "type": "commonjs" }\n`);
 }
 
