@@ -10,6 +10,8 @@ export const SIMPLE = 7;
 export const SPECIAL_VALUE_TAG = 2001;
 /** Not assigned either. Its content is a byte string. */
 export const PERSISTENT_MAP_TAG = 2002;
+/** Not assigned either. Only `wrapMisusedTags` writes it, and no input may contain it. */
+export const MISUSED_TAG = 2003;
 export const SET_TAG = 258;
 export const EXPLICIT_MAP_TAG = 259;
 export const POSITIVE_BIGINT_TAG = 2;

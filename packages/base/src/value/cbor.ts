@@ -4,11 +4,12 @@ import { bundledCbor } from "./bundled-cbor.ts";
 import { type Codec, SizeExceeded } from "../codec.ts";
 import { plainBytes } from "../plain-bytes.ts";
 import { doubleLostMarks } from "./byte-order-mark.ts";
-import { PERSISTENT_MAP_TAG, SPECIAL_VALUE_TAG } from "./cbor-types.ts";
+import { MISUSED_TAG, PERSISTENT_MAP_TAG, SPECIAL_VALUE_TAG } from "./cbor-types.ts";
 import { MISPLACED_MAP } from "./flaws.ts";
+import { decodeMisusedTag, wrapMisusedTags } from "./misused-tags.ts";
 import { isObject, partsOf, withParts } from "./parts.ts";
 import { type PreparedMap, type PrepareMap, prepareValue } from "./prepare.ts";
-import { scanValue } from "./scan.ts";
+import { scanValue, type TextPlace } from "./scan.ts";
 import { SpecialValue, decodeSpecialValue } from "./special-value.ts";
 
 addExtension({
@@ -17,6 +18,8 @@ addExtension({
   encode: ({ content }: SpecialValue, encode: (value: unknown) => Uint8Array) => encode(content),
   decode: (content: unknown) => decodeSpecialValue(content) as unknown as SpecialValue,
 });
+// The types of cbor-x demand a class and an encoder, which it does not need.
+addExtension({ tag: MISUSED_TAG, decode: decodeMisusedTag } as never);
 
 /**
  * With these options, equal values always give equal bytes. Replicas need this, because they
@@ -122,16 +125,15 @@ export function decodeValue(bytes: Uint8Array, reviveMap: ReviveMap | null): unk
   if (isShort) shortInput.set(bytes);
   // Make a new view, because cbor-x adds a property to the object that it reads from.
   const plain = isShort ? shortInput : new Uint8Array(bytes.buffer, bytes.byteOffset, length);
-  const { markedTexts, mapCount } = scanValue(
+  const { markedTexts, mapCount, misusedTags } = scanValue(
     plain,
     isShort ? shortInputView : new DataView(plain.buffer, plain.byteOffset, length),
     length,
   );
   let value: unknown;
   try {
-    if (losesMarks && markedTexts.length > 0)
-      value = decoder.decode(doubleLostMarks(plain.subarray(0, length), markedTexts));
-    else value = decoder.decode(plain, length);
+    const isPlain = misusedTags.length === 0 && !(losesMarks && markedTexts.length > 0);
+    value = isPlain ? decoder.decode(plain, length) : decoder.decode(adapt(plain.subarray(0, length), markedTexts));
   } catch (cause) {
     throw new TypeError(`Cannot decode a value: ${cause instanceof Error ? cause.message : String(cause)}.`, { cause });
   }
@@ -145,6 +147,18 @@ export function decodeValue(bytes: Uint8Array, reviveMap: ReviveMap | null): unk
   // A repeated key or another tag can hide a map from `reviveMap`, which must refuse whatever older replicas refuse.
   if (revivedCount < mapCount) throw new TypeError("Cannot decode a value: decoding would drop a PersistentMap in it.");
   return revived;
+}
+
+/** Rewrites the rare bytes that cbor-x would not decode as all other replicas do. */
+function adapt(bytes: Uint8Array, markedTexts: readonly TextPlace[]): Uint8Array {
+  const marked = losesMarks ? doubleLostMarks(bytes, markedTexts) : bytes;
+  // The marks have moved the tags.
+  const { misusedTags } = scanValue(
+    marked,
+    new DataView(marked.buffer, marked.byteOffset, marked.length),
+    marked.length,
+  );
+  return wrapMisusedTags(marked, misusedTags);
 }
 
 /** An extension of cbor-x cannot do this, because all copies of this package in a process would share it. */

@@ -42,6 +42,8 @@ interface Findings {
   readonly markedTexts: readonly TextPlace[];
   /** The number of `PersistentMap`s. Their pages are not checked. */
   readonly mapCount: number;
+  /** The positions of the tags of bigints and sets whose content has another type than `encodeCbor` gives it. */
+  readonly misusedTags: readonly number[];
 }
 
 /**
@@ -64,6 +66,7 @@ const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 class Scan {
   readonly markedTexts: TextPlace[] = [];
   mapCount = 0;
+  readonly misusedTags: number[] = [];
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #length: number;
@@ -116,6 +119,7 @@ class Scan {
           if (this.#readHead(position) !== BYTES) throw malformedValueError("a PersistentMap without pages");
           this.mapCount++;
         }
+        if (isMisused(argument, this.#bytes[position]! >>> 5)) this.misusedTags.push(from);
         return this.checkItem(position, depth, argument);
       default:
         return position;
@@ -147,6 +151,11 @@ class Scan {
     this.#position = from + 1 + size;
     return major;
   }
+}
+
+function isMisused(tag: number, contentMajor: number): boolean {
+  if (tag === SET_TAG) return contentMajor !== ARRAY;
+  return (tag === POSITIVE_BIGINT_TAG || tag === NEGATIVE_BIGINT_TAG) && contentMajor !== BYTES;
 }
 
 export function isAscii(view: DataView, from: number, end: number): boolean {
