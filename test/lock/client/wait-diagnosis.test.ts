@@ -60,6 +60,14 @@ for (const { what, held, names = "a", options, holder } of [
     assert.match(message, new RegExp(`"${holder}" acquired . 9.0 s ago`, "u"));
   });
 
+test("a client that waits for a lease learns how long it lasts, and is told of no session", async () => {
+  const { other, timeOut } = setUp();
+  await other.lease("a", { ttlMs: 30_000, value: new Uint8Array(0) });
+  const { detail, message } = await timeOut("a");
+  assert.equal(detail.leaseLeftMs, 28_000);
+  assert.match(message, /An unnamed client acquired a 2.0 s ago, as a lease with 28.0 s left/u);
+});
+
 test("a lock without a holder is busy behind an earlier waiter, and during its delay", async () => {
   const { log, other, timeOut } = setUp();
   await other.acquire("a");

@@ -120,14 +120,19 @@ function explain(
     return { reason: "lock-busy", text: `An earlier request waits for ${busyLock}. ${advice}`, detail: { busyLock } };
 
   const owner = new TextDecoder().decode(holder.value);
-  const heldForMs = Math.round(Math.max(logTimeMs, listing.logTimeMs) - holder.grantedAtMs);
-  const detail = { busyLock, holder: owner, holderSession: holder.session, holderState: holder.state, heldForMs };
-  const who = owner === "" ? `Session ${holder.session}` : JSON.stringify(owner);
+  const nowMs = Math.max(logTimeMs, listing.logTimeMs);
+  const heldForMs = Math.round(nowMs - holder.grantedAtMs);
+  const leaseLeftMs = holder.state === "lost" ? 0 : Math.max(0, Math.round(holder.endsAtMs - nowMs));
+  const tenure = { holderSession: holder.session, ...(holder.isLease ? { leaseLeftMs } : {}) };
+  const detail = { busyLock, holder: owner, ...tenure, holderState: holder.state, heldForMs };
+  const unnamed = holder.isLease ? "An unnamed client" : `Session ${holder.session}`;
+  const who = owner === "" ? unnamed : JSON.stringify(owner);
   const grant = `${who} acquired ${busyLock} ${(heldForMs / 1_000).toFixed(1)} s ago`;
   if (isSelf) {
     const text = `${grant}. Locks are not re-entrant: release it first, or pass the held lock to the code that needs it.`;
     return { reason: "lock-held-by-self", text, detail };
   }
-  const loss = holder.state === "lost" ? " and has lost it, but its lock delay is still running" : "";
-  return { reason: "lock-busy", text: `${grant}${loss}. ${advice}`, detail };
+  const lease = holder.isLease ? `, as a lease with ${(leaseLeftMs / 1_000).toFixed(1)} s left` : "";
+  const rest = holder.state === "lost" ? " and has lost it, but its lock delay is still running" : lease;
+  return { reason: "lock-busy", text: `${grant}${rest}. ${advice}`, detail };
 }
