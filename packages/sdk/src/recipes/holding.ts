@@ -195,13 +195,13 @@ export class HoldingGuard {
     // paused, and another client may have the lock by now.
     if (state === "lost") this.#stop.abort(this.#held.signal.reason);
     else if (state === "jeopardy" && !this.#stop.signal.aborted)
-      this.#stop.abort(mustStopError(this.#held, "the cluster no longer confirms the lock"));
+      this.#stop.abort(mustStopError(this.#held, this.#held.revoked ? "lock-revoked" : "lock-not-confirmed"));
     return !this.#stop.signal.aborted;
   }
 
   /** Called when the client closes. */
   interrupt(): void {
-    this.#stop.abort(mustStopError(this.#held, "its client is closing"));
+    this.#stop.abort(mustStopError(this.#held, "lock-client-closing"));
     interruptHolder(this.#held);
   }
 
@@ -215,8 +215,14 @@ export class HoldingGuard {
   }
 }
 
-function mustStopError({ names, token }: HeldLock, why: string): QuorateError {
+const WHY_STOP = {
+  "lock-revoked": "the lock was revoked",
+  "lock-not-confirmed": "the cluster no longer confirms the lock",
+  "lock-client-closing": "its client is closing",
+} as const;
+
+function mustStopError({ names, token }: HeldLock, reason: keyof typeof WHY_STOP): QuorateError {
   const lock = names.join(", ");
-  const message = `The work under ${lock} must stop: ${why}, so another client may get the lock soon.`;
-  return new QuorateError("LOCK_LOST", "not-applied", message, { lock, token });
+  const message = `The work under ${lock} must stop: ${WHY_STOP[reason]}, so another client may get the lock soon.`;
+  return new QuorateError("LOCK_LOST", "not-applied", message, { lock, token }, null, undefined, reason);
 }
