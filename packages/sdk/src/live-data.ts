@@ -124,6 +124,10 @@ export interface LiveClaim {
   readonly token: number;
   /** Milliseconds until the claim would end if its client sent nothing from now on. */
   readonly leftMs: number;
+  /** Present if the claim belongs to no session. `leftMs` is then the time until its deadline. */
+  readonly isLease?: true;
+  /** Milliseconds until the log ends the claim because of `holdMsMax`; absent without that limit. */
+  readonly deadlineInMs?: number;
 }
 
 /** A client's session. */

@@ -1,5 +1,5 @@
 import { showDuration } from "@quorate/base";
-import type { LiveLock, LiveSlot, LiveTables } from "@quorate/sdk";
+import type { LiveClaim, LiveLock, LiveSlot, LiveTables } from "@quorate/sdk";
 import { byId, element, row, setChildren } from "./dom.ts";
 import { contentOf } from "./nodes-panel.ts";
 import type { ObservedCluster } from "./observed.ts";
@@ -47,8 +47,13 @@ function emptyRow(words: string): HTMLTableRowElement {
 }
 
 /** In whole seconds, because each new text rebuilds its list. */
-function showTimeLeft(ms: number): string {
-  return `${showDuration(Math.ceil(ms / 1_000) * 1_000)} left`;
+function showSeconds(ms: number): string {
+  return showDuration(Math.ceil(ms / 1_000) * 1_000);
+}
+
+function describeGrant({ token, leftMs, isLease, deadlineInMs }: LiveClaim): string {
+  const deadline = deadlineInMs === undefined ? "" : ` · deadline in ${showSeconds(deadlineInMs)}`;
+  return `${isLease ? "lease · " : ""}token ${token} · ${showSeconds(leftMs)} left${deadline}`;
 }
 
 const VERB_BY_STATE = { held: "holds it", queued: "waits", revoked: "must release it", lost: "is gone" } as const;
@@ -57,13 +62,14 @@ function showLocks(locks: readonly LiveLock[]): void {
   const content = locks.map(({ name, claims, more }) => ({
     name,
     more,
-    claims: claims.map(({ owner, state, token, leftMs }, index) => {
-      const place = index - claims.findIndex((claim) => claim.state === "queued") + 1;
+    claims: claims.map((claim, index) => {
+      const { owner, state } = claim;
+      const place = index - claims.findIndex((each) => each.state === "queued") + 1;
       const position = place === 1 ? "next" : `place ${place}`;
       return {
         state,
         words: `${owner} ${VERB_BY_STATE[state]}`,
-        rest: state === "queued" ? position : `token ${token} · ${showTimeLeft(leftMs)}`,
+        rest: state === "queued" ? position : describeGrant(claim),
       };
     }),
   }));
@@ -85,7 +91,7 @@ function showLocks(locks: readonly LiveLock[]): void {
 }
 
 function showSessions({ sessions, sessionCount }: LiveTables): void {
-  const content = sessions.map(({ id, owner, leftMs }) => [`Session ${id}`, owner, showTimeLeft(leftMs)]);
+  const content = sessions.map(({ id, owner, leftMs }) => [`Session ${id}`, owner, `${showSeconds(leftMs)} left`]);
   const hiddenCount = sessionCount - sessions.length;
   if (hiddenCount > 0) content.push([`and ${hiddenCount} more`, "", ""]);
   setChildren(byId("sessions"), content, () =>

@@ -127,10 +127,13 @@ function describeKv(command: Command): DescribedCommand {
   }
 }
 
+/** The words must never contain the secret of a lease. */
 function describeLock(command: LockCommand): string {
   switch (command.kind) {
-    case "acquire":
-      return `acquire ${shorten(command.wants.map(({ lock }) => lock).join(", "))} for ${show(command.value)}`;
+    case "acquire": {
+      const names = shorten(command.wants.map(({ lock }) => lock).join(", "));
+      return `acquire ${command.deadline?.secret ? "a lease of " : ""}${names} for ${show(command.value)}`;
+    }
     case "extend":
       return `extend the lease of ${shorten(command.lease.locks.join(", "))}`;
     case "release-lease":

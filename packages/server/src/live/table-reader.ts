@@ -1,6 +1,6 @@
 import { type KeyTuple, kvMachine } from "@quorate/kv";
 import { type DescribedClaim, type DescribedLock, lockMachine } from "@quorate/lock";
-import type { Replica } from "@quorate/log";
+import type { GroupReplica, Replica } from "@quorate/log";
 import { type MachineDefinition, type Reply, SESSION_MACHINE, sessionListQuery, type Shape } from "@quorate/machine";
 import type { LiveClaim, LiveKey, LiveLock, LiveSession, LiveTables } from "@quorate/sdk";
 import type { TracedSlot } from "./log-trace.ts";
@@ -33,7 +33,8 @@ export class TableReader {
       ask(replica, lockMachine, { kind: "list", prefix: "", after: "", limit: ROWS_MAX }),
       askBytes(replica, SESSION_MACHINE, sessionListQuery.encodeQuery(0)),
     ]);
-    const nowMs = sessions.logTimeMs;
+    // A read has the log time of the last write. Leases end without any, so their time left would stand still.
+    const nowMs = Math.max(sessions.logTimeMs, (replica as GroupReplica).measureIdleTime().reachedMs);
     const leftMsBySession = new Map(
       sessionListQuery
         .decodeAnswer(sessions.bytes)
@@ -61,15 +62,18 @@ function toLiveLock(lock: DescribedLock, leftMsBySession: ReadonlyMap<number, nu
   const { name, occupants, waiters, occupantCount, waiterCount } = lock;
   const shownClaims = [...occupants, ...waiters].slice(0, ROWS_MAX);
   const claims = shownClaims.map((claim): LiveClaim => {
-    const { session, state, token, endsAtMs } = claim;
-    const leftMs = endsAtMs > 0 ? Math.max(0, endsAtMs - nowMs) : (leftMsBySession.get(session) ?? 0);
-    return { owner: ownerOf(claim), state, token, leftMs };
+    const { session, state, token, endsAtMs, isLease } = claim;
+    const endsInMs = endsAtMs > 0 ? Math.max(0, endsAtMs - nowMs) : Infinity;
+    const hasSession = !isLease && state !== "lost";
+    const leftMs = hasSession ? Math.min(endsInMs, leftMsBySession.get(session) ?? 0) : endsInMs;
+    const limit = hasSession && state === "held" && endsAtMs > 0 ? { deadlineInMs: endsInMs } : {};
+    return { owner: ownerOf(claim), state, token, leftMs, ...(isLease ? { isLease } : limit) };
   });
   return { name, claims, more: occupantCount + waiterCount - shownClaims.length };
 }
 
-function ownerOf({ value, session }: DescribedClaim): string {
-  return utf8.decode(value) || `session ${session}`;
+function ownerOf({ value, session, isLease }: DescribedClaim): string {
+  return utf8.decode(value) || (isLease ? "an unnamed client" : `session ${session}`);
 }
 
 /** Returns the newest sessions. The name of a client is known only from its claims on locks. */

@@ -595,7 +595,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_locks_lost_total",
     type: "counter",
-    help: "Locks that holders lost while this node led, by cause: expired (the session was not renewed), closed (the client or the cluster ended the session before a release), or forced.",
+    help: "Locks that holders lost while this node led, by cause: expired (the session was not renewed, or the deadline of a lease or of holdMsMax has passed), closed (the client or the cluster ended the session before a release), or forced.",
     read: ({ locks }) => samplesBy("cause", Object.entries(locks.lost)),
   },
   {
