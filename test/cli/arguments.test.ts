@@ -6,7 +6,7 @@ import { type Argument, type Command, CommanderError, type Option } from "comman
 import { createProgram } from "../../packages/cli/src/program.ts";
 import { allCommands, pathOf } from "../../packages/cli/src/shared/command-tree.ts";
 
-const SAMPLES = ["1", "1:1", "a", "bash", "http://127.0.0.1:1", "1=127.0.0.1:1"];
+const SAMPLES = ["1", "1:1", "a", "bash", "http://127.0.0.1:1", "1=127.0.0.1:1", "1s"];
 
 const program = await createProgram("all");
 const leaves = allCommands(program).filter(({ commands }) => commands.length === 0);

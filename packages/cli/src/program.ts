@@ -60,7 +60,7 @@ const COMMANDS: Readonly<Record<string, readonly CommandEntry[]>> = {
     },
     {
       name: "lock",
-      summary: "run commands under a lock, show and release locks",
+      summary: "run commands under a lock, take leases, show and release locks",
       load: async () => (await import("./coordinate/lock/lock.ts")).addLock,
     },
     {

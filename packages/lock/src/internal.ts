@@ -33,3 +33,11 @@ export type { ClaimStatus } from "./machine/status.ts";
 export { interruptHolder, JEOPARDY_FRACTION } from "./client/held-lock.ts";
 export { isCountedLock, LOCK_WAIT_BOUNDS_MS, LockCounts } from "./machine/counts.ts";
 export { countingLockMachine } from "./machine/machine.ts";
+export { LEASE_CLAIM } from "./machine/claim.ts";
+export {
+  DELAY_MS_MAX,
+  DESCRIBED_VALUE_BYTES_MAX,
+  LEASE_TTL_MS_MAX,
+  LEASE_TTL_MS_MIN,
+  PERMITS_MAX,
+} from "./machine/limits.ts";

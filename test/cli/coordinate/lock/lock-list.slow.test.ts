@@ -74,3 +74,40 @@ test("the metrics count waiters, waits and an expiry, and a replay counts nothin
   await client.lock.acquire("c");
   assert.deepEqual(await readTotals(), { expired: 0, granted: 0 });
 });
+
+test("listings show leases and deadlines, their time passes in an idle cluster, and none has a secret", async () => {
+  await using cluster = await startTestCluster({ nodes: 1 });
+  const run = (line: string) => quorate(line.split(" "), { QUORATE_ENDPOINTS: cluster.endpoints.join() });
+  const readLive = async () => (await fetch(`${cluster.endpoints[0]!.replace("ws:", "http:")}/live.json`)).json();
+  const requestId = crypto.randomUUID();
+  const acquired = await run(`lock acquire seat --ttl 1h --owner ann --json --request-id ${requestId}`);
+  const { id, token } = JSON.parse(acquired.stdout);
+
+  // Nobody has a session, so nothing is written.
+  let claim;
+  do claim = (await readLive()).tables.locks[0]?.claims[0];
+  while (claim === undefined || claim.leftMs > 3_599_000);
+  assert.deepEqual({ ...claim, leftMs: 0 }, { owner: "ann", state: "held", token, leftMs: 0, isLease: true });
+  const [{ occupants, logTimeMs }] = JSON.parse((await run("lock list --json")).stdout).locks;
+  assert.ok(occupants[0].isLease && occupants[0].endsAtMs - logTimeMs <= 3_599_000);
+
+  await using client = connect(cluster.endpoints);
+  await client.lock.acquire("limited", { holdMsMax: 7_200_000 });
+  const { stdout } = await run("lock list");
+  assert.match(stdout, /^limited +held .* 10 s +\d+ +\d+ +in 2[^-]*h/mu);
+  assert.match(stdout, /^seat +held +ann .* min.* lease +in \d+ min/mu);
+  do claim = (await readLive()).tables.locks[0].claims[0];
+  while (claim.isLease);
+  assert.ok(claim.leftMs <= 10_000 && claim.deadlineInMs > 7_000_000, JSON.stringify(claim));
+
+  await client.lock.extend(id);
+  const lines = ["lock release seat --force", "lock list", "lock audit", "session list", "machine log lock"];
+  const shown = await Promise.all([...lines, ...lines.map((line) => `${line} --json`)].map(run));
+  await client.lock.release(id);
+  let live;
+  do live = JSON.stringify(await readLive());
+  while (!["acquire a", "extend the", "release the"].every((words) => live.includes(`${words} lease of seat`)));
+  const secret = requestId.replaceAll("-", "");
+  for (const text of [live, ...shown.map((each) => each.stdout + each.stderr)])
+    assert.ok(!text.includes(secret) && !text.includes(id), text);
+});

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { test } from "node:test";
-import { startTestCluster } from "quorate";
-import { BIN, finished } from "../../../quorate/command.ts";
+import { connect, startTestCluster } from "quorate";
+import { BIN, finished, runs } from "../../../quorate/command.ts";
 import { limitText } from "../../../real-time.ts";
 
 test("--hold-max stops a command that hangs, and its run does not count", async (t) => {
@@ -25,3 +26,26 @@ test("--hold-max stops a command that hangs, and its run does not count", async 
   const { code, stdout } = await run("30d", "echo done");
   assert.deepEqual([code, stdout], [0, "done\n"]);
 });
+
+for (const isFrozen of [false, true])
+  test(`a command that ignores --hold-max is gone before the next holder runs${isFrozen ? ", even if quorate hangs" : ""}`, async (t) => {
+    await using cluster = await startTestCluster({ nodes: 1 });
+    await using q = connect(cluster.endpoints);
+    // The deadline in the log comes before the end of the session.
+    const flags = ["--endpoints", cluster.endpoints.join(), "--ttl", limitText(6), "--hold-max", limitText(1)];
+    const script = "trap '' TERM; echo $$; exec sleep 600";
+    const child = spawn(process.execPath, [BIN, "lock", "run", "a", ...flags, "--", "sh", "-c", script], {
+      detached: true,
+    });
+    t.after(() => child.kill("SIGKILL"));
+    const ended = finished(child);
+    const pid = Number((await once(child.stdout, "data"))[0]);
+    if (isFrozen) child.kill("SIGSTOP");
+    assert.ok(runs(pid));
+    await q.lock.acquire("a", { timeoutMs: 0 });
+    assert.ok(!runs(pid));
+    child.kill("SIGCONT");
+    const { code, stderr } = await ended;
+    assert.equal(code, 76);
+    assert.match(stderr, /--hold-max was over/u);
+  });

@@ -202,7 +202,7 @@ describe("quorate lock run", () => {
     assert.equal((await waiter.ended).code, 143);
 
     const listed = await quorate(["lock", "list"], env);
-    assert.match(listed.stdout, /lock +state +holder +for +left +token +session\nbusy +held /);
+    assert.match(listed.stdout, /lock +state +holder +for +left +token +session +deadline\nbusy +held /);
     // The arguments of a command may hold passwords.
     assert.match(listed.stdout, new RegExp(`${hostname()}:${holder.process.pid} node  `));
     const sessions = await quorate(["session", "list"], env);
@@ -212,6 +212,7 @@ describe("quorate lock run", () => {
     assert.equal(released.code, 0, released.stderr);
     assert.match(released.stderr, /fencing tokens/);
     assert.equal((await holder.ended).code, 76);
+    assert.match(holder.stderr, /the lock was revoked/);
     assert.ok(!runs(pid));
   });
 
@@ -239,6 +240,7 @@ describe("quorate lock run", () => {
     assert.ok(!runs(first));
     process.kill(second, "SIGTERM");
     assert.equal((await run.ended).code, 143);
+    assert.match(run.stderr, /the lock was revoked/);
   });
 
   test("commands that wait for a lock keep waiting after their sessions have expired", async () => {

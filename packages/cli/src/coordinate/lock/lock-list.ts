@@ -1,5 +1,6 @@
 import { QuorateError, showDuration } from "@quorate/base";
 import type { LockClient, LockListing } from "@quorate/lock";
+import type { Quorate } from "@quorate/sdk";
 
 import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
 import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
@@ -19,10 +20,15 @@ export async function* listLocks(
 
 /** Runs `quorate lock list`. */
 export async function showLocks(prefix: string, options: CommonOptions): Promise<void> {
-  const locks: LockListing[] = [];
+  let locks: LockListing[] = [];
   try {
-    await withCluster(options, async ({ lock }) => {
-      for await (const listing of listLocks(lock, { ...timeoutOf(options), prefix })) locks.push(listing);
+    await withCluster(options, async (quorate) => {
+      for await (const listing of listLocks(quorate.lock, { ...timeoutOf(options), prefix })) locks.push(listing);
+      // Holders with a session write regularly, but a lease may be alone in the cluster for hours.
+      const leased = locks.find(({ occupants }) => occupants.some(({ isLease }) => isLease));
+      if (leased === undefined) return;
+      const logTimeMs = await readLogTime(quorate, leased.name, options);
+      locks = locks.map((listing) => ({ ...listing, logTimeMs }));
     });
   } catch (error) {
     if (error instanceof QuorateError && error.code === "DENIED" && prefix === "" && !options.json)
@@ -31,7 +37,7 @@ export async function showLocks(prefix: string, options: CommonOptions): Promise
   }
   if (options.json) return printJson({ locks: locks.map(toJson), more: false });
   if (locks.length === 0) return print(`no lock${describePrefix(prefix)} is held`);
-  printTable(["lock", "state", "holder", "for", "left", "token", "session"], locks.flatMap(toRows));
+  printTable(["lock", "state", "holder", "for", "left", "token", "session", "deadline"], locks.flatMap(toRows));
   for (const { name, occupants, occupantCount, waiters, waiterCount } of locks) {
     if (occupantCount > occupants.length)
       printMessage(`${name} has ${occupantCount} holders; the first ${occupants.length} are shown`);
@@ -42,23 +48,15 @@ export async function showLocks(prefix: string, options: CommonOptions): Promise
 
 /** Runs `quorate lock audit`. */
 export async function showForcedReleases(prefix: string, options: CommonOptions): Promise<void> {
-  const limit = timeoutOf(options);
-  const { releases, logTimeMs } = await withCluster(options, async ({ client, lock }) => {
-    const entries = await lock.audit(limit);
+  const { releases, logTimeMs } = await withCluster(options, async (quorate) => {
+    const entries = await quorate.lock.audit(timeoutOf(options));
     const matching = entries.filter((entry) => entry.lock.startsWith(prefix));
-    // A read has the log time of the last write, which is long ago in an idle cluster. Opening a session is a write.
-    await client.session(limit).catch((error: unknown) => {
-      if (!(error instanceof QuorateError)) throw error;
-      printMessage(`ages count only up to the last write, because the cluster takes none now (${error.code})`);
-    });
-    // The audit comes without the present log time, but the description of any lock has it.
-    const present = await lock.describe("any", limit);
-    return { releases: matching, logTimeMs: present.logTimeMs };
+    return { releases: matching, logTimeMs: await readLogTime(quorate, "any", options) };
   });
   if (options.json) return printJson({ logTimeMs, releases });
   if (releases.length === 0) return print(`no forced release of a lock${describePrefix(prefix)} is recorded`);
   printTable(
-    ["lock", "ago", "how", "tokens", "from sessions", "by session", "reason"],
+    ["lock", "ago", "how", "tokens", "from sessions or leases", "by session", "reason"],
     releases.map((release) => [
       release.lock,
       showDuration(logTimeMs - release.logTimeMs),
@@ -69,6 +67,21 @@ export async function showForcedReleases(prefix: string, options: CommonOptions)
       release.reason.replace(/\p{Cc}/gu, " "),
     ]),
   );
+}
+
+/**
+ * Returns the present log time. A read has that of the last write, which is long ago in an idle cluster.
+ *
+ * @param name - any lock to which the client has the right.
+ */
+async function readLogTime({ client, lock }: Quorate, name: string, options: CommonOptions): Promise<number> {
+  const limit = timeoutOf(options);
+  // Opening a session is a write.
+  await client.session(limit).catch((error: unknown) => {
+    if (!(error instanceof QuorateError)) throw error;
+    printMessage(`ages count only up to the last write, because the cluster takes none now (${error.code})`);
+  });
+  return (await lock.describe(name, limit)).logTimeMs;
 }
 
 function describePrefix(prefix: string): string {
@@ -89,9 +102,11 @@ function toJson(lock: LockListing): unknown {
  */
 function toRows({ name, occupants, waiters, logTimeMs }: LockListing): (string | number)[][] {
   return [...occupants, ...waiters].map((claim) => {
-    const { state, token, session, value, endsAtMs, sessionTtlMs } = claim;
+    const { state, token, session, value, endsAtMs, sessionTtlMs, isLease } = claim;
     const startedAtMs = token > 0 ? claim.grantedAtMs : claim.queuedAtMs;
-    const leftMs = endsAtMs > 0 ? endsAtMs - logTimeMs : sessionTtlMs;
+    const endsInMs = endsAtMs > 0 ? Math.max(0, endsAtMs - logTimeMs) : Infinity;
+    const leftMs = isLease || state === "lost" ? endsInMs : Math.min(endsInMs, sessionTtlMs);
+    const hasDeadline = endsAtMs > 0 && (state === "held" || (state === "revoked" && isLease));
     const holder = new TextDecoder().decode(value).replace(/\p{Cc}/gu, " ");
     return [
       name,
@@ -100,7 +115,8 @@ function toRows({ name, occupants, waiters, logTimeMs }: LockListing): (string |
       showDuration(logTimeMs - startedAtMs),
       showDuration(leftMs),
       token || "-",
-      session,
+      isLease ? "lease" : session,
+      hasDeadline ? `in ${showDuration(endsInMs)}` : "-",
     ];
   });
 }

@@ -1,31 +1,24 @@
-import { constants } from "node:os";
 import { basename } from "node:path";
 
-import { isLaterRefusal, isOutage, QuorateError, showDuration, waitBriefly } from "@quorate/base";
-import { type HeldLock, JEOPARDY_FRACTION, type LockClient, type LockListing } from "@quorate/lock";
+import { isLaterRefusal, isOutage, QuorateError, waitBriefly } from "@quorate/base";
+import { type HeldLock, JEOPARDY_FRACTION } from "@quorate/lock";
 import { createNodeClock } from "@quorate/log/node";
-import type { CallOptions } from "@quorate/machine";
 
 import { checkPeriod, isTransient, pauseAfter, type Quorate } from "@quorate/sdk";
+import {
+  END_SIGNALS,
+  EXIT_LOCK_BUSY,
+  EXIT_LOCK_LOST,
+  EXIT_NO_CLUSTER,
+  Interruption,
+  SIGNAL_EXIT_CODE,
+} from "./exit-codes.ts";
 import { checkCanGuard, GuardedCommand, sharesTerminal } from "./guard/guarded-command.ts";
+import { describeBusy } from "./lock-busy.ts";
+import { modeOf, type ModeOptions } from "./lock-mode.ts";
 import { type CommonOptions, deadlineOf, timeoutOf, withCluster } from "../../shared/options.ts";
 import { printMessage } from "../../shared/output.ts";
 
-/** Exit code if no cluster can be reached. This is EX_UNAVAILABLE in `sysexits.h`. */
-export const EXIT_NO_CLUSTER = 69;
-/** Exit code if the lock is busy. */
-export const EXIT_LOCK_BUSY = 75;
-/** Exit code if the lock was lost and the command was stopped. */
-export const EXIT_LOCK_LOST = 76;
-
-/** If a signal ends the command, the exit code is this number plus the number of the signal. */
-const SIGNAL_EXIT_CODE = 128;
-
-/**
- * Signals that ask a program to end. They end the wait for the lock. Once the command runs, they
- * are forwarded to it.
- */
-const END_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 /**
  * Signals that are not forwarded at a terminal, because the terminal sends them to the command too.
  */
@@ -37,7 +30,7 @@ const TERMINAL_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGHUP", "SIGQUI
 const FORWARDED_SIGNALS: readonly NodeJS.Signals[] = [...END_SIGNALS, "SIGUSR2"];
 
 /** Options for running a command under a lock. */
-export interface LockRunOptions extends CommonOptions {
+export interface LockRunOptions extends CommonOptions, ModeOptions {
   /**
    * If the holder of the lock dies or loses its connection to the cluster, the lock is released
    * after this many milliseconds.
@@ -146,20 +139,15 @@ async function acquire(
   command: readonly string[],
   options: LockRunOptions,
 ): Promise<HeldLock | number> {
-  const waitController = new AbortController();
-  let endedBy: NodeJS.Signals | null = null;
-  const stopWaiting = (signal: NodeJS.Signals): void => {
-    endedBy = signal;
-    waitController.abort();
-  };
-  for (const signal of END_SIGNALS) process.on(signal, stopWaiting);
+  using interruption = new Interruption();
+  const { signal } = interruption;
   // Other clients see the value, and the log keeps it. So it names only the program: the arguments may hold passwords.
   const program = basename(command[0]!.split(/[\s=]/)[0]!);
   const value = new TextEncoder().encode(`${owner} ${program}`).subarray(0, 256);
   const { timeoutMs } = timeoutOf(options);
   // After SIGTERM, the command has as long to end as under a lock in jeopardy.
   const holdMsMax = options.holdMax ? options.holdMax + Math.ceil(options.ttl * JEOPARDY_FRACTION) : 0;
-  const lockOptions = { signal: waitController.signal, value, holdMsMax };
+  const lockOptions = { ...modeOf(options), signal, value, holdMsMax };
   const waitsForRun = options.oncePer !== undefined && !options.try && options.timeout === undefined;
   // `describeBusy` asks the cluster who holds the lock. If this query fails, this process exits
   // with the error that no cluster can be reached. A process that waits for a long run on another
@@ -174,16 +162,14 @@ async function acquire(
         return options.try ? lock.tryAcquire(name, attemptOptions) : lock.acquire(name, attemptOptions);
       });
       if (held !== null) return held;
-      const listing = await describeBusy(lock, name, { timeoutMs: queryMs(), signal: waitController.signal });
+      const busy = await describeBusy(lock, [name], { timeoutMs: queryMs(), signal });
       if (waitsForRun) continue;
-      if (!options.quiet) printMessage(`${name} is busy: ${describeHolders(listing)}`);
+      if (!options.quiet) printMessage(busy);
       return EXIT_LOCK_BUSY;
     }
   } catch (error) {
-    if (endedBy !== null) return SIGNAL_EXIT_CODE + constants.signals[endedBy as NodeJS.Signals];
+    if (interruption.exitCode !== null) return interruption.exitCode;
     throw error;
-  } finally {
-    for (const signal of END_SIGNALS) process.off(signal, stopWaiting);
   }
 }
 
@@ -216,27 +202,6 @@ async function acquireWithin(
     }
     if (timeoutMs > 0) remainingMs = Math.max(1, endMs - performance.now());
   }
-}
-
-/**
- * Asks the cluster who holds a lock that could not be acquired.
- *
- * @throws QuorateError `NO_LEADER` if this query fails. The lock may then be free, because the
- * cluster may not have answered the request for the lock either.
- */
-function describeBusy(lock: LockClient, name: string, options: CallOptions): Promise<LockListing> {
-  return lock.describe(name, options).catch((error: unknown) => {
-    throw new QuorateError("NO_LEADER", "not-applied", (error as Error).message);
-  });
-}
-
-function describeHolders({ occupants, logTimeMs }: LockListing): string {
-  if (occupants.length === 0) return "other clients wait for it";
-  const holders = occupants.map(({ value, grantedAtMs }) => {
-    const held = showDuration(logTimeMs - grantedAtMs);
-    return `${new TextDecoder().decode(value) || "an unnamed client"} has held it for ${held}`;
-  });
-  return holders.join(", ");
 }
 
 /**
@@ -301,9 +266,15 @@ async function runHolding(
   if (code === 0 && !isLost) await onSuccess(stop.signal.aborted);
   await waitBriefly(clock, stop.signal, release(held), () => undefined);
   if (!isLost) return code;
-  const why = isTimeOver ? "the time of --hold-max was over" : "the cluster did not confirm the lock in time";
+  const why = isTimeOver ? "the time of --hold-max was over" : explainLoss(held);
   printMessage(`${why}, so the command was stopped (LOCK_LOST)`);
   return EXIT_LOCK_LOST;
+}
+
+function explainLoss({ revoked, signal }: HeldLock): string {
+  if (revoked) return "the lock was revoked (quorate lock audit says why)";
+  const hasSessionEnded = signal.aborted && (signal.reason as QuorateError).reason === "lock-session-ended";
+  return hasSessionEnded ? "the session of the lock has ended" : "the cluster did not confirm the lock in time";
 }
 
 /**

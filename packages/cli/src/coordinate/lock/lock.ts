@@ -1,25 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 
 import { PERIOD_MS_MIN } from "@quorate/sdk";
+import { addLeaseCommands } from "./lease-commands.ts";
 import { showForcedReleases, showLocks } from "./lock-list.ts";
+import { withModeOptions } from "./lock-mode.ts";
 import type { RaiseOptions } from "./lock-raise.ts";
 import { type LockRunOptions, runUnderLock, runWhileLeader } from "./lock-run.ts";
-import {
-  type CommonOptions,
-  durationWithUnitBelow,
-  parseDurationMs,
-  timeoutOf,
-  wholeNumber,
-  withCluster,
-} from "../../shared/options.ts";
-import { print, printJson } from "../../shared/output.ts";
-
-interface ReleaseOptions extends CommonOptions {
-  readonly force: boolean;
-  readonly now: boolean;
-  readonly token?: number;
-  readonly reason: string;
-}
+import { type CommonOptions, durationWithUnitBelow, parseDurationMs, wholeNumber } from "../../shared/options.ts";
 
 function parsePeriodMs(text: string): number {
   const ms = parseDurationMs(text);
@@ -48,6 +35,10 @@ runs it, quorate waits, unless you set --timeout or --try. If that run succeeds,
 A run may begin up to a tenth of the period early, so that cron can start the command at the same time each
 day. That does not make later runs due any earlier.`;
 
+const LIST_HELP = `
+"left" is how long the holder or waiter stays if it sends nothing more. "deadline" is when the cluster ends a lease,
+or a lock with --hold-max, whose holder stops somewhat earlier. A lease has no session, and no listing shows its id.`;
+
 const RAISE_HELP = `
 A cluster that was made anew, without a backup, begins with low fencing tokens. Resources that have seen the old
 cluster's tokens then refuse every holder. Run this command before new clients connect. Running clients refuse such a
@@ -59,11 +50,12 @@ of every earlier cluster, unless one got its tokens from a clock that was ahead,
 /** The log accepts a jump to at most 2^52, which leaves half of the safe integers for later steps. */
 const RAISED_TOKEN_MAX = 2 ** 52 - 1;
 
-/** Adds the commands `quorate lock run`, `list`, `audit`, `release` and `raise-tokens`. */
+/** Adds the commands of `quorate lock`. */
 export function addLock(program: Command, withCommon: (command: Command) => Command): void {
   const group = program.command("lock");
 
-  withRunOptions(withCommon(group.command("run")))
+  // Two holders at a time could both find that the job of `--once-per` is due.
+  withModeOptions(withRunOptions(withCommon(group.command("run"))), ["oncePer"])
     .description("run a command under a lock; the variable QUORATE_FENCING_TOKEN has the fencing token")
     .option("--try", "do not wait; exit with 75 if the lock is busy", false)
     .option(
@@ -76,28 +68,16 @@ export function addLock(program: Command, withCommon: (command: Command) => Comm
       process.exitCode = await runUnderLock(name, command, options);
     });
 
+  addLeaseCommands(group, withCommon);
+
   withCommon(group.command("list").description("show locks with their holders and waiters"))
     .argument("[prefix]", "only locks whose names begin with this; a token needs rights only to these")
+    .addHelpText("after", LIST_HELP)
     .action((prefix: string | undefined, options: CommonOptions) => showLocks(prefix ?? "", options));
 
   withCommon(group.command("audit").description("show the last 256 forced releases, oldest first; needs admin rights"))
     .argument("[prefix]", "only those of locks whose names begin with this")
     .action((prefix: string | undefined, options: CommonOptions) => showForcedReleases(prefix ?? "", options));
-
-  withCommon(
-    group
-      .command("release")
-      .description("take a lock away from its holder")
-      .argument("<name>")
-      .requiredOption("--force", "required, because the holder has not agreed")
-      .option(
-        "--token <token>",
-        "take the lock only from the holder with this fencing token (default: from all holders)",
-        wholeNumber(1, Number.MAX_SAFE_INTEGER),
-      )
-      .option("--now", "do not wait until the holder has stopped; for a while, two clients may hold the lock", false)
-      .option("--reason <text>", "why you do this; quorate lock audit shows it", "quorate lock release"),
-  ).action(release);
 
   withCommon(group.command("raise-tokens"))
     .description("make all further fencing tokens exceed those of an earlier cluster; needs admin rights")
@@ -137,30 +117,4 @@ function withRunOptions(command: Command): Command {
     )
     .option("--quiet", "if the command does not run, print nothing unless there is an error", false)
     .passThroughOptions(false);
-}
-
-async function release(name: string, options: ReleaseOptions): Promise<void> {
-  const { now, reason, token } = options;
-  const revoked = await withCluster(options, ({ lock }) =>
-    lock.forceRelease(name, {
-      ...timeoutOf(options),
-      now,
-      reason,
-      ...(token === undefined ? { allHolders: true } : { token }),
-    }),
-  );
-  if (options.json) printJson({ lock: name, revoked });
-  else if (revoked.length === 0) print(`nobody holds ${name}`);
-  else {
-    const when = now ? "at once" : "as soon as the holder has stopped or its time is over";
-    print(
-      `${name} was taken from ${revoked.length} holder${revoked.length === 1 ? "" : "s"}. The next client gets it ${when}`,
-    );
-  }
-  if (revoked.length > 0) {
-    process.stderr.write(
-      "quorate: writes that the old holder has already sent may still arrive. Only a resource that checks fencing tokens refuses them\n",
-    );
-  }
-  if (revoked.length === 0) process.exitCode = 1;
 }

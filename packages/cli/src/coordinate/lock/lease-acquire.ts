@@ -1,0 +1,172 @@
+/**
+ * Runs `quorate lock acquire`. A lease outlives this process, so the hard part is not to leave one whose id nobody has.
+ *
+ * 1. The request always has a request id: the user's, or one that is drawn here.
+ * 2. The connection closes before the id is printed. That ends the session, and with it a request that still waits.
+ * 3. If a signal has arrived by then, or the id cannot be printed, a second connection releases the lease.
+ * 4. If the request has an unknown outcome, that connection first repeats it without waiting, which finds the lease.
+ *
+ * Invariants:
+ * - Unless the id is printed, the lease is released, or the message names the request id that finds it.
+ * - A lease with the user's request id is never released here, because a repetition may be using it (lock rule 10).
+ */
+import { fstatSync, readSync, statSync, writeFileSync } from "node:fs";
+import { devNull } from "node:os";
+
+import { hasCode, QuorateError, showDuration } from "@quorate/base";
+import type { Lease, LeaseOptions, LockClient } from "@quorate/lock";
+
+import { EXIT_LOCK_BUSY, Interruption } from "./exit-codes.ts";
+import { ID_VARIABLE, readSecret, reportFailure } from "./lease-use.ts";
+import { describeBusy } from "./lock-busy.ts";
+import { modeOf, type ModeOptions } from "./lock-mode.ts";
+import { type CommonOptions, deadlineOf, timeoutOf, withCluster } from "../../shared/options.ts";
+import { printMessage } from "../../shared/output.ts";
+
+const STDOUT = 1;
+/** The time for finding out whether a lock was busy, or the cluster silent. */
+const DESCRIBE_MS = 2_000;
+/** The time for releasing a lease that nobody got. It outlasts an election. */
+const GIVE_BACK_MS = 5_000;
+
+export interface LeaseAcquireOptions extends CommonOptions, ModeOptions {
+  readonly ttl: number;
+  readonly try: boolean;
+  readonly delay: number;
+  readonly owner?: string;
+  readonly requestId?: string;
+  readonly quiet: boolean;
+}
+
+interface LeaseRequest {
+  readonly names: readonly string[];
+  readonly terms: LeaseOptions & { readonly requestId: string };
+}
+
+/** Returns the exit code. */
+export async function acquireLease(names: readonly string[], options: LeaseAcquireOptions): Promise<number> {
+  const request = { names, terms: await termsOf(options) };
+  let lease: Lease | null = null;
+  let failure: unknown = null;
+  using interruption = new Interruption();
+  try {
+    await withCluster(options, async ({ lock }) => {
+      lease = await waitForLease(lock, request, options, interruption.signal);
+    });
+    if (interruption.exitCode === null) {
+      printLease(lease!, options);
+      return 0;
+    }
+  } catch (error) {
+    failure = error;
+  }
+  // Nothing is printed before this step, because a write to a closed standard error would end the process.
+  const mayExist = lease !== null || (failure instanceof QuorateError && failure.outcome === "unknown");
+  const isLeft = mayExist && (options.requestId !== undefined || !(await giveBack(request, lease, options)));
+  if (isLeft) failure = leftLeaseError(request, failure, options);
+  else if (interruption.exitCode !== null) return interruption.exitCode;
+  else if (mayExist && lease === null)
+    failure = busyError(`${names.join(", ")} was not granted in time, and the request is withdrawn. Acquire again`);
+  if (options.quiet && failure instanceof QuorateError && failure.reason === "lock-busy") return EXIT_LOCK_BUSY;
+  const code = reportFailure(failure, options);
+  return interruption.exitCode ?? code;
+}
+
+async function termsOf(options: LeaseAcquireOptions): Promise<LeaseRequest["terms"]> {
+  const { ttl, delay, owner } = options;
+  if (options.requestId === undefined && isStdoutClosed()) {
+    const message = `standard output is closed, so nobody would learn the id of the lease. Capture the output, or pass --request-id`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
+  const requestId = options.requestId === undefined ? crypto.randomUUID() : await readSecret(options.requestId);
+  if (!/^[\da-f]{8}(-?[\da-f]{4}){4}[\da-f]{8}$/iu.test(requestId)) {
+    const message =
+      "--request-id is not a UUID. Draw a new random one for each attempt to do the work, as uuidgen does";
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
+  const value = owner === undefined ? {} : { value: new TextEncoder().encode(owner) };
+  return { ...modeOf(options), ...value, ttlMs: ttl, delayMs: delay, requestId };
+}
+
+/** Node replaces a closed descriptor by the null device, which it opens for reading too. `>/dev/null` only opens it for writing. */
+function isStdoutClosed(): boolean {
+  if (process.platform === "win32") return false;
+  const stdout = fstatSync(STDOUT);
+  if (!stdout.isCharacterDevice() || stdout.rdev !== statSync(devNull).rdev) return false;
+  try {
+    return readSync(STDOUT, new Uint8Array(1)) === 0;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EBADF") return false;
+    throw error;
+  }
+}
+
+/** Queues again if the session ends, as it does when this machine has no network for a while. */
+async function waitForLease(
+  lock: LockClient,
+  { names, terms }: LeaseRequest,
+  options: LeaseAcquireOptions,
+  signal: AbortSignal,
+): Promise<Lease> {
+  let { timeoutMs } = timeoutOf(options);
+  const endMs = deadlineOf({ timeoutMs });
+  for (;;) {
+    try {
+      return await lock.lease(names, { ...terms, ifAvailable: options.try, timeoutMs, signal });
+    } catch (error) {
+      // A repetition that fails would hide that the first request may have made a lease.
+      if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
+      if (error.code === "DEADLINE")
+        throw busyError(await describeBusy(lock, names, { timeoutMs: DESCRIBE_MS, signal }));
+      if (error.code !== "SESSION_ENDED") throw error;
+    }
+    if (timeoutMs > 0) timeoutMs = Math.max(1, Math.ceil(endMs - performance.now()));
+  }
+}
+
+/** Bypasses `process.stdout`, whose error would come later, and would end the process at once. */
+function printLease({ id, token, names, validMs }: Lease, { json }: CommonOptions): void {
+  const line = json
+    ? JSON.stringify({ id, token, names, validMs })
+    : `export ${ID_VARIABLE}=${id} QUORATE_FENCING_TOKEN=${token}`;
+  try {
+    writeFileSync(STDOUT, `${line}\n`);
+  } catch (cause) {
+    const message = `the id of the lease cannot be printed: ${(cause as Error).message}. Capture the output, and acquire again`;
+    throw new QuorateError("NOT_WRITABLE", "not-applied", message, {}, null, cause);
+  }
+}
+
+/**
+ * Returns whether the request has certainly left no lease. A further signal ends the attempt.
+ *
+ * @param lease - null if the outcome of the request is unknown.
+ */
+async function giveBack({ names, terms }: LeaseRequest, lease: Lease | null, options: CommonOptions): Promise<boolean> {
+  using interruption = new Interruption();
+  const limits = { timeoutMs: GIVE_BACK_MS, signal: interruption.signal };
+  try {
+    await withCluster({ ...options, timeout: GIVE_BACK_MS }, async ({ lock }) => {
+      const { id } = lease ?? (await lock.lease(names, { ...terms, ...limits, ifAvailable: true }));
+      await lock.release(id, limits);
+    });
+    return true;
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    if (error.reason === "lock-busy") return true;
+    if (!hasCode(error, "ABORTED") && !options.json) printMessage(`cannot withdraw the request (${error.code})`);
+    return false;
+  }
+}
+
+function leftLeaseError({ names, terms }: LeaseRequest, cause: unknown, options: LeaseAcquireOptions): QuorateError {
+  const lock = names.join(", ");
+  const flag = options.requestId === undefined ? `--request-id ${terms.requestId}` : "the same --request-id";
+  const message = `no id was printed, but a lease of ${lock} may exist for up to ${showDuration(terms.ttlMs)}. To get its id, repeat the command with ${flag}`;
+  const code = cause instanceof QuorateError ? cause.code : "ABORTED";
+  return new QuorateError(code, "unknown", message, { lock }, null, cause, null);
+}
+
+function busyError(message: string): QuorateError {
+  return new QuorateError("DEADLINE", "not-applied", message, {}, null, undefined, "lock-busy");
+}
