@@ -9,16 +9,22 @@ Calls wait until the cluster answers: limit them with asyncio.wait_for. A pause 
 loop of more than `ttl_ms` ends the session. The client then opens a new one. Watches continue, and
 waiters queue again. Held locks are lost: the next write and their release raise SESSION_ENDED.
 
+If no node can be reached, the logger "quorate" says why. Calls raise CLOSED with these reasons if
+waiting is useless: after an error of TLS, or a wrong address. For nodes with TLS, pass
+`tls=ssl.create_default_context(cafile="certs/client/ca.crt")`, and a token as `credential`.
+
 It needs the packages websockets and cbor2 (Debian: python3-websockets, python3-cbor2).
 Numbers in brackets are sections of docs/low-level/wire-protocol.md.
 """
 
 import asyncio
 import itertools
+import logging
 import os
 import platform
 import random
 import secrets
+import ssl
 import time
 from contextlib import contextmanager, suppress
 
@@ -30,6 +36,7 @@ REPLY, ERROR, EVENT, WATCH_ENDED, ENDPOINTS, TIMELINE = 1, 2, 3, 4, 8, 10  # and
 NONE, QUEUED, DELAYED, HELD, REVOKED = 0, 1, 2, 3, 4  # states of a claim (5)
 FINAL = """TOO_LARGE BAD_COMMAND UNKNOWN_MACHINE DENIED WRONG_CLUSTER COMPACTED DISK_FULL
     MEMORY_FULL MACHINE_FAULT BURNT RELEASED SESSION_ENDED WRONG_GROUP""".split()  # (3.5)
+DELAY_MS = 1_000  # the default lock delay (5)
 PROOF_ID = 1  # of the first request on a connection
 
 
@@ -54,6 +61,16 @@ def clocks():
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)), time.time()
 
 
+def needs_operator(error):
+    """Returns whether another attempt to connect would fail in the same way."""
+    if isinstance(error, ssl.SSLError):  # a node that stops during the handshake causes these three
+        return not isinstance(error, (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError))
+    # Version 14 of websockets has moved the HTTP status.
+    status = getattr(getattr(error, "response", error), "status_code", 0)
+    is_refusal = 400 <= status < 500 and status not in (408, 429)
+    return is_refusal or isinstance(error, websockets.InvalidURI)
+
+
 def unless_refused(result):
     if result[0] == 0:
         raise QuorateError(result[1], f"the store refused {result[2]}", True)
@@ -61,9 +78,12 @@ def unless_refused(result):
 
 
 class Client:
-    def __init__(self, endpoints, cluster="", credential="", ttl_ms=10_000, owner=None):
+    def __init__(self, endpoints, cluster="", credential="", ttl_ms=10_000, owner=None, tls=None):
         """`owner` names this client in `quorate lock list`. The default is host:pid."""
-        self.endpoints = [url if "://" in url else f"ws://{url}" for url in endpoints]
+        scheme = "wss" if tls else "ws"
+        self.endpoints = [url if "://" in url else f"{scheme}://{url}" for url in endpoints]
+        self.tls, self.warning = tls, ""
+        self.failures = {}  # url -> error of each attempt to connect since the last success
         self.owner = f"{platform.node()}:{os.getpid()}" if owner is None else owner
         self.nodes, self.leader, self.timelines = {}, 0, {}
         self.hello, self.ttl_ms, self.revision = [HELLO, cluster, credential], ttl_ms, 0
@@ -136,6 +156,7 @@ class Client:
         """Keeps one connection, if possible to the leader (3.5)."""
         options = {"subprotocols": ["quorate.v1"], "compression": None, "max_size": None}
         options |= {"open_timeout": 2, "ping_interval": 1, "ping_timeout": 3, "close_timeout": 1}
+        options |= {"ssl": self.tls} if self.tls else {}
         pause = 0.01
         while not self.why_closed:
             began = time.monotonic()
@@ -144,21 +165,43 @@ class Client:
                 url, self.leader = self.nodes.get(self.leader, self.endpoints[0]), 0
                 async with websockets.connect(f"{url.rstrip('/')}/client", **options) as socket:
                     await self.greet(socket)
+                    self.failures, self.warning, url = {}, "", None
+                    await self.prove(socket)
                     await self.exchange(socket)
             except websockets.ConnectionClosed as closed:
                 if closed.rcvd and 4000 <= closed.rcvd.code <= 4004:  # another try now is useless (2.1)
                     self.fail(self.open, "CLOSED", closed.rcvd.reason)
-            except (OSError, EOFError, asyncio.TimeoutError, websockets.WebSocketException):
-                pass  # the next endpoint may answer
+                else:
+                    self.note_failure(url, closed)
+            except (OSError, EOFError, asyncio.TimeoutError, websockets.WebSocketException) as error:
+                self.note_failure(url, error)
             except Exception as error:
                 return self.close(f"cannot connect to {self.endpoints}: {error!r}")
             pause = 0.01 if time.monotonic() - began > 1 else min(2 * pause, 0.5)
             await asyncio.sleep(random.uniform(pause / 2, pause))
 
+    def note_failure(self, url, error):
+        """Says why no node can be reached, once each has been tried. `url` is None after a hello."""
+        if url is None:
+            return
+        self.failures[url] = error.__cause__ if isinstance(error.__cause__, ssl.SSLError) else error
+        if not all(url in self.failures for url in self.endpoints):
+            return
+        reasons = [f"{url}: {type(error).__name__} {error}" for url, error in self.failures.items()]
+        message = f"cannot connect to {'; '.join(reasons)}. Check the addresses, and `tls`"
+        if any(map(needs_operator, self.failures.values())):
+            self.fail(self.open, "CLOSED", message)
+            self.failures = {}  # a later call must not fail for errors that may be over
+        elif message != self.warning:
+            self.warning = message
+            logging.getLogger("quorate").warning(message)
+
     async def greet(self, socket):
-        """Exchanges hellos, and proves that the session is ours, in this cluster (3.4)."""
         await socket.send(dumps([1, self.hello]))
         self.receive(ENDPOINTS, loads(await socket.recv())[1][3])
+
+    async def prove(self, socket):
+        """Proves that the session is ours, in this cluster (3.4)."""
         self.is_proved, is_waiting = False, self.session != 0
         if is_waiting:
             await socket.send(dumps([1, [CALL, PROOF_ID, *self.opening[1:]]]))
@@ -345,14 +388,20 @@ class Client:
                 for _, entry, _, _ in more[0] if kind == 1 else []:
                     yield revision, entry and entry[1]
 
-    async def try_acquire(self, name):
-        """Returns the lock, or None if others hold it or wait for it."""
-        return await self.acquire(name, wait=False)
+    async def try_acquire(self, name, delay_ms=DELAY_MS):
+        """Returns the lock, or None if others hold it or wait for it, or its lock delay runs."""
+        return await self.acquire(name, wait=False, delay_ms=delay_ms)
 
-    async def acquire(self, name, wait=True):
-        """Waits until a lock is granted (5)."""
+    async def acquire(self, name, wait=True, delay_ms=DELAY_MS):
+        """Waits until a lock is granted (5).
+
+        If the lock is lost without a release, it stays closed for the lock delay `delay_ms`. So
+        writes that are on their way can arrive before the next holder begins.
+        """
+        if not (isinstance(delay_ms, int) and 0 <= delay_ms <= 60_000):
+            raise ValueError(f"delay_ms is {delay_ms!r}, not a whole number from 0 to 60,000")
         while True:
-            lock = Lock(self, name, wait)
+            lock = Lock(self, name, wait, delay_ms)
             try:
                 with unless_session_ends():  # the claim has ended, too, so a new one is safe
                     if not await asyncio.shield(lock.request):
@@ -372,15 +421,17 @@ class Client:
 class Lock:
     """A claim for one lock. Send `token` to the resource that the lock protects."""
 
-    def __init__(self, client, name, wait=True):
+    def __init__(self, client, name, wait, delay_ms):
         self.client, self.name, self.claim = client, name, next(client.claims)
         self.session, self.state, self.token, self.is_released = None, QUEUED, 0, False
+        self.delay_ms, self.free_at = delay_ms, 0
         self.request = client.start(self.make_claim(wait))
 
     async def make_claim(self, wait):
         """Returns False if the lock is busy."""
         client, sent = self.client, clocks()
-        command = 1, self.claim, [[self.name, 0, 0, 0]], wait, 0, client.ttl_ms, client.owner.encode()
+        wants = [[self.name, 0, 0, 0]]
+        command = 1, self.claim, wants, wait, self.delay_ms, client.ttl_ms, client.owner.encode()
         kind, *result = await client.call("lock", command)
         if kind == 3:
             raise QuorateError("REFUSED", f"the lock service gave reason {result[0]}", True)
@@ -421,8 +472,11 @@ class Lock:
         if self.is_released:
             return
         self.is_released = True
+        if self.session == self.client.session and self.state != NONE and not self.is_held():
+            self.free_at = time.monotonic() + self.delay_ms / 1000  # lost, but only here (5, step 5)
         self.client.locks.discard(self)
         try:
+            await self.wait_for_delay()
             await self.client.call("lock", [2, self.claim])
         except BaseException:
             self.client.start(self.cancel())
@@ -430,7 +484,12 @@ class Lock:
         if self.session != self.client.session:
             raise QuorateError("SESSION_ENDED", f"{self.name} was lost before its release", True)
 
+    async def wait_for_delay(self):
+        if self.free_at:
+            await asyncio.sleep(self.free_at - time.monotonic())
+
     async def cancel(self):
+        await self.wait_for_delay()
         # The claim must not be made after it was cancelled.
         await asyncio.gather(self.request, return_exceptions=True)
         while not self.client.why_closed:

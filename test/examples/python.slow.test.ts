@@ -160,8 +160,9 @@ test("a Python client continues to renew its session after a disk was full", { s
 /** Runs `body` as an async function. Its assertions fail the test, and so does any warning. */
 function startPython(body: string, args: readonly string[]) {
   const program = `
-import asyncio, os, random, signal, sys
-from quorate import Client, QuorateError
+import asyncio, logging, os, random, signal, ssl, sys
+from cbor2 import dumps
+from quorate import READ, Client, QuorateError
 async def code_of(work):
     try:
         await work
@@ -225,6 +226,7 @@ test("a paused Python process learns of its lost lock, and continues in a new se
 });
 
 const RECONNECT = `
+    logging.disable()  # it would report that the only node is down
     assert await code_of(Client(sys.argv[1:2], credential="wrong").__aenter__()) == "CLOSED"
     async with Client(sys.argv[1:2], credential=sys.argv[2], ttl_ms=60_000) as client:
         lock = await client.acquire("app/a")
@@ -277,4 +279,81 @@ const MISTAKES = `
 test("equal seeds, cancellations and mistakes neither hang a Python client nor leak a lock", { skip }, async () => {
   await using cluster = await startTestCluster({ nodes: 1 });
   await startPython(MISTAKES, cluster.endpoints).succeeded;
+});
+
+const DELAY = `
+    GRANTED_AT_MS, ENDS_AT_MS = 7, 8
+    async def occupant_of(name):
+        _, (_, (_, _, [occupant], *_)) = await next.ask(READ, 0, 0, "lock", dumps([1, name]))
+        return occupant
+    async with Client(sys.argv[1:]) as next:
+        async with Client(sys.argv[1:]) as client:
+            await client.acquire("default")
+            await client.acquire("long", delay_ms=60_000)
+            await client.acquire("none", delay_ms=0)
+            await (await client.acquire("released", delay_ms=60_000)).release()
+            unconfirmed = await client.acquire("unconfirmed", delay_ms=60_000)
+            unconfirmed.confirmed = 0, 0
+            release = asyncio.create_task(unconfirmed.release())
+            await client.put("a", b"")
+            release.cancel()
+            await client.put("a", b"")
+            waiter = asyncio.create_task(next.acquire("default"))
+        closed_at_ms = (await occupant_of("long"))[ENDS_AT_MS] - 60_000
+        await waiter
+        assert (await occupant_of("default"))[GRANTED_AT_MS] - closed_at_ms > 999
+        names = "long", "none", "released", "unconfirmed"
+        assert [name for name in names if await next.try_acquire(name)] == ["none", "released"]`;
+
+test("a lock that a Python client has lost stays closed for its lock delay", { skip }, async () => {
+  await using cluster = await startTestCluster({ nodes: 1 });
+  await startPython(DELAY, cluster.endpoints).succeeded;
+});
+
+const CONNECT = `
+    secured, plain, down, token, ca = sys.argv[1:]
+    tls = ssl.create_default_context(cafile=ca)
+    async def refusal_of(endpoints, **options):
+        try:
+            await Client(endpoints, credential=token, **options).__aenter__()
+        except QuorateError as error:
+            return error.args[1]
+    assert "certificate verify failed" in await refusal_of([f"wss://{secured}"])
+    assert "certificate verify failed" in await refusal_of([f"wss://{down}", f"wss://{secured}"])
+    assert "SSL" in await refusal_of([f"wss://{plain}"])
+    assert "HTTP 404" in await refusal_of([f"ws://{plain}/no/such/path"])
+    assert "InvalidURI" in await refusal_of([f"ftp://{plain}"])
+    # One node that can be used is enough.
+    async with Client([plain, plain, secured], credential=token, tls=tls) as client:
+        assert (await client.acquire("a")).is_held()
+    warnings = asyncio.Queue()
+    logging.getLogger("quorate").addFilter(lambda record: warnings.put_nowait(record.getMessage()))
+    for endpoint, reason in (down, "ConnectionRefusedError"), (secured, "tls"):
+        opening = asyncio.create_task(Client([endpoint], credential=token).__aenter__())
+        warning = await warnings.get()
+        assert endpoint in warning and reason in warning, warning
+        opening.cancel()
+        await asyncio.gather(opening, return_exceptions=True)`;
+
+test("a Python client says why it cannot connect, and gives up after an error of TLS", { skip }, async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-python-"));
+  const [tokens, certs] = [join(folder, "tokens.json"), join(folder, "certs")];
+  const [secured, down] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  await runQuorate(["certs", "--cluster", "python", "--peers", `1=${secured}`, "--folder", certs]);
+  const token = (await runQuorate(["token", "add", "app", "--all", "lock", "--tokens", tokens])).stdout.trim();
+  const security = { tokens, tls: join(certs, "node-1") };
+  const node = await createNode({
+    cluster: "python",
+    id: 1,
+    data: join(folder, "1"),
+    peers: { 1: secured },
+    ...security,
+  });
+  context.after(async () => {
+    await node.close();
+    rmSync(folder, { recursive: true });
+  });
+  await using cluster = await startTestCluster({ nodes: 1 });
+  const plain = new URL(cluster.endpoints[0]!).host;
+  await startPython(CONNECT, [secured, plain, down, token, join(certs, "client", "ca.crt")]).succeeded;
 });
