@@ -73,6 +73,8 @@ const SAMPLES: Readonly<Record<string, unknown>> = {
   expected: [0],
   wants: [["a", 0, 0, 0]],
   claims: [1],
+  deadline: [1, ""],
+  lease: [1, "0".repeat(32), ["a"]],
   status: [1, 3, 1, 0],
   statuses: [[1, 3, 1, 0]],
   "result 2 previous": [],
@@ -92,7 +94,7 @@ function* arraysIn(heading: string): Generator<{ column: string; kind: string; n
   for (const [table] of section.matchAll(/^\|.*\n\|-.*\n(?:\|.*\n)+/gm)) {
     const [columns, , ...rows] = table.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
     for (const [index, cell] of rows.flatMap((row) => [...row.entries()])) {
-      for (const [, kind, number, names] of cell.matchAll(/(\w*) ?`\[(\d+)(?:, ([^\]]+))?\]`/g)) {
+      for (const [, kind, number, names] of cell.matchAll(/([\w-]*) ?`\[(\d+)(?:, ([^\]]+))?\]`/g)) {
         yield { column: columns![index]!, kind: kind!, number: Number(number), names: names?.split(", ") ?? [] };
       }
     }
@@ -101,7 +103,7 @@ function* arraysIn(heading: string): Generator<{ column: string; kind: string; n
 
 for (const [heading, machine, count] of [
   ["## 4. Keys", kvMachine(), 27],
-  ["## 5. Locks", lockMachine, 28],
+  ["## 5. Locks", lockMachine, 37],
 ] as const) {
   test(`the messages of the machine "${machine.name}" have the fields that the protocol page shows`, () => {
     const codecs: Readonly<Record<string, Codec<object> | undefined>> = machine.codecs;
