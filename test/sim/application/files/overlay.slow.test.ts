@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { simulate } from "quorate/sim";
+import { ROOT } from "../../../runner/find.ts";
 import { writeProject } from "../modules/project.ts";
 
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 3, settleSeconds: 0, shrinkSeconds: 0, print() {} };
@@ -107,6 +109,45 @@ for (const { who, optionsOf, expected } of [
     assert.deepEqual([read("data.txt"), read("shared/old.txt")], [expected, "real"]);
   });
 }
+
+test("each form of mkstemp opens a new private file", async (t) => {
+  const { service, folder } = writeService(
+    t,
+    `const sync = fs.mkstempSync("temporary-");
+    const called = await new Promise((done) => fs.mkstemp("temporary-", (_error, file) => done(file)));
+    for (const { fd } of [sync, called]) fs.writeSync(fd, "by number");
+    const { path, handle } = await fs.promises.mkstemp("temporary-");
+    await handle.write("by handle");
+    await handle.close();
+    for (const each of [sync.path, called.path, path]) seen.push([fs.readFileSync(each, "utf8"), fs.statSync(each).mode & 0o777]);`,
+  );
+  const before = fs.readdirSync(folder);
+  const seen = await observe(t, { processes: { service } });
+  assert.deepEqual(seen, [
+    ["by number", 0o600],
+    ["by number", 0o600],
+    ["by handle", 0o600],
+  ]);
+  assert.deepEqual(fs.readdirSync(folder), before);
+});
+
+test("functions that were stored before the simulator was loaded reach no real file", (t) => {
+  const { folder, read } = writeService(t, "");
+  const program = `const { writeFile, promises: { ...promises } } = require("node:fs");
+    const { simulate } = require(${JSON.stringify(join(ROOT, "dist/sim.js"))});
+    async function run(client) {
+      const { failure } = await simulate({ ...${JSON.stringify(CALM)}, print() {}, clients: [client] });
+      if (failure !== null) console.log(failure.witness);
+    }
+    run(async () => {
+      await promises.appendFile("data.txt", " and private");
+      console.log(await promises.readFile("data.txt", "utf8"));
+    }).then(() => run(() => new Promise((done) => writeFile("data.txt", "lost", done))));`;
+  fs.writeFileSync(join(folder, "early.cjs"), program);
+  const output = execFileSync(process.execPath, ["early.cjs"], { cwd: folder, encoding: "utf8" });
+  assert.match(output, /^(?:real and private\n)+.*calls writeFile.*import quorate\/sim before other modules/u);
+  assert.equal(read("data.txt"), "real");
+});
 
 test("no wrong argument of a function of node:fs aborts Node, or changes a real file", async (t) => {
   const { service, folder, read } = writeService(

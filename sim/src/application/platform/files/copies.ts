@@ -38,12 +38,13 @@ export function checkCopy(files: ProcessFiles, from: Path, to: Path, follows: bo
   const refuse = (code: string, message: string): never => {
     throw Object.assign(new Error(message), { code });
   };
-  // Node's check follows a link as the source, even if the copy does not.
-  const source = naming({ syscall: follows ? "stat" : "lstat", path }, () => statOf(files, path, true));
+  const source = naming({ syscall: follows ? "stat" : "lstat", path }, () => statOf(files, path, follows));
   const target = attempt(() => statOf(files, dest, follows));
   if (target !== undefined) {
-    const linked = attempt(() => statOf(files, dest, true)) ?? target;
-    if (isSameFile(source, linked)) refuse("ERR_FS_CP_EINVAL", `src and dest cannot be the same ${dest}`);
+    // Node follows links for this comparison, even if the copy does not.
+    const [one, other] = [path, dest].map((each) => attempt(() => statOf(files, each, true)));
+    if (one !== undefined && other !== undefined && isSameFile(one, other))
+      refuse("ERR_FS_CP_EINVAL", `src and dest cannot be the same ${dest}`);
     if (isDirectory(source) && !isDirectory(target))
       refuse("ERR_FS_CP_DIR_TO_NON_DIR", `Cannot overwrite non-directory ${dest} with directory ${path}`);
     if (!isDirectory(source) && isDirectory(target))

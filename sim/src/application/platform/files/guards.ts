@@ -13,7 +13,7 @@ import { type Path, textOf } from "./encoding.ts";
 
 export const NEEDS_NODE = "Only Node, without its permission model, can simulate files";
 
-const CHANGES_FIRST = /^(?:write|append|[fl]?(?:chmod|chown|utimes|truncate)|rm|unlink|mkd)/u;
+const CHANGES_FIRST = /^(?:write|append|[fl]?(?:chmod|chown|utimes|truncate)|rm|unlink|mkd|mkstemp)/u;
 const CHANGES_SECOND = /^(?:copyFile|cp|link|rename|symlink)/u;
 
 const runsOfStreams = new WeakMap<object, RunScope>();

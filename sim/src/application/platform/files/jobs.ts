@@ -1,17 +1,19 @@
 /**
- * Node 26 reads and writes a whole file in one native job. A job does not tell its arguments, so the public function that
- * creates it notes them.
+ * Node reads and writes a whole file in one native job. A job does not tell its arguments, so the public function that
+ * creates it notes them. A library may have stored that function, so the constructor of the job notes them too. That
+ * works only for `fs.promises`, because the functions with a callback have stored the constructor.
  */
-import fs, { type WriteFileOptions } from "node:fs";
+import fs, { type PathLike, type WriteFileOptions } from "node:fs";
 import { findFiles, type Outcome } from "./process-files.ts";
 import { ownFs } from "../../files/real-files.ts";
-import { refuse } from "../context.ts";
+import { outsideOfRun, refuse } from "../context.ts";
 import type { Method, Patch, PatchedCall } from "../patches.ts";
 import { callBack, isTooling } from "./binding.ts";
 import { forward, IMPORT_FIRST } from "./forwarders.ts";
 import { guardOutsideOfProcess } from "./guards.ts";
 
 interface Arguments {
+  readonly path: PathLike;
   readonly data: unknown;
   readonly options: Exclude<WriteFileOptions, string | null>;
 }
@@ -19,9 +21,13 @@ interface Arguments {
 /** The arguments of the call of `readFile`, `writeFile` or `appendFile` that is running. */
 let noted: Arguments | undefined;
 
+/** The key of a job's arguments, and of the mark of a wrapped constructor. Jest loads the simulator for each test file. */
+const CONSTRUCTED = Symbol.for("quorate.sim.jobArguments");
+
 export function listJobPatches(binding: Readonly<Record<string, unknown>>): Patch[] {
   const jobs = Object.keys(binding).filter((name) => name.endsWith("Job"));
   if (jobs.length === 0) return [];
+  for (const name of jobs) noteConstructions(binding, name);
   const callbacks = forward(fs, ["readFile", "writeFile", "cp"]);
   const promises = forward(fs.promises, ["readFile", "writeFile", "appendFile", "cp"]);
   const runs: Record<string, Patch["handle"]> = { ReadFileJob: runRead, WriteFileJob: runWrite };
@@ -40,9 +46,30 @@ export function listJobPatches(binding: Readonly<Record<string, unknown>>): Patc
   ];
 }
 
+function noteConstructions(binding: object, name: string): void {
+  const Job = Reflect.get(binding, name) as new (...values: unknown[]) => object;
+  if (CONSTRUCTED in Job) return;
+  const construct = (_Job: unknown, values: unknown[]): object =>
+    Object.assign(new Job(...values), { [CONSTRUCTED]: values });
+  Reflect.set(binding, name, new Proxy(Object.assign(Job, { [CONSTRUCTED]: true }), { construct }));
+}
+
+function findArguments({ self }: PatchedCall): Arguments | undefined {
+  if (noted !== undefined) return noted;
+  const constructed = Reflect.get(self as object, CONSTRUCTED) as [PathLike, string, number, unknown] | undefined;
+  if (constructed === undefined) return undefined;
+  const [path, flag, mode, data] = constructed;
+  return { path, data, options: { flag, mode } };
+}
+
+/** For a function with a callback that was stored before the simulator was loaded. */
+function runUnknown({ proceed }: PatchedCall, name: string): unknown {
+  return isTooling(findFiles()!) ? outsideOfRun(proceed) : refuse(`calls ${name}`, IMPORT_FIRST);
+}
+
 function noting({ values, proceed }: PatchedCall, given: unknown, defaultFlag: string): unknown {
   const options = (typeof given === "string" ? { encoding: given } : { ...(given as object) }) as Arguments["options"];
-  noted = { data: values[1], options: { ...options, flag: options.flag || defaultFlag } };
+  noted = { path: values[0] as PathLike, data: values[1], options: { ...options, flag: options.flag || defaultFlag } };
   try {
     return proceed();
   } finally {
@@ -57,13 +84,17 @@ function copyWithFilter({ values, proceed }: PatchedCall): unknown {
   return proceed(values.with(2, { ...options, filter: () => true }));
 }
 
-function runRead({ self, values: [path], proceed }: PatchedCall): unknown {
-  if (findFiles() === undefined) return proceed();
-  const job = self as { readonly ondone: Method };
-  const flag = noted?.options.flag ?? "r";
+function runRead(call: PatchedCall): unknown {
+  if (findFiles() === undefined) return call.proceed();
+  const job = call.self as { readonly ondone: Method };
+  const found = findArguments(call);
+  // Earlier releases of Node 26 pass the path to `run`, too.
+  const path = found?.path ?? (call.values[0] as PathLike | undefined);
+  if (path === undefined) return runUnknown(call, "readFile");
+  const flag = found?.options.flag ?? "r";
   // The descriptor −1 says that the job has read all, and closed the file.
   return run(
-    () => ownFs.readFileSync(path as string, { flag }),
+    () => ownFs.readFileSync(path, { flag }),
     (outcome) => {
       if ("error" in outcome) job.ondone(outcome.error);
       else job.ondone(null, outcome.value, -1);
@@ -72,12 +103,15 @@ function runRead({ self, values: [path], proceed }: PatchedCall): unknown {
 }
 
 function runWrite(call: PatchedCall): unknown {
-  if (findFiles() === undefined) return guardOutsideOfProcess("writeFile", call, false);
+  const found = findArguments(call);
+  if (findFiles() === undefined)
+    return guardOutsideOfProcess("writeFile", { ...call, values: [found?.path ?? ""] }, false);
+  if (found === undefined) return runUnknown(call, "writeFile");
   const job = call.self as { readonly ondone: Method };
-  const { data, options } = noted ?? refuse("calls writeFile", IMPORT_FIRST);
+  const { path, data, options } = found;
   const bytes = typeof data === "string" ? Buffer.from(data, options.encoding ?? "utf8") : (data as Uint8Array);
   return run(
-    () => ownFs.writeFileSync(call.values[0] as string, bytes, options),
+    () => ownFs.writeFileSync(path, bytes, options),
     (outcome) => callBack(job.ondone, outcome, job),
   );
 }

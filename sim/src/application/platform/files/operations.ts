@@ -69,9 +69,8 @@ export const ON_PATHS: Readonly<Record<string, Operation>> = {
       return describeDisk(isBig === true);
     }),
   existsSync: (files, path: Path) => findStatus(files, textOf(path)) !== undefined,
-  // Some versions pass the binding first.
-  internalModuleStat(files, ...values: Path[]) {
-    const status = findStatus(files, textOf(values.at(-1)!));
+  internalModuleStat(files, path: Path) {
+    const status = findStatus(files, textOf(path));
     return status === undefined ? -2 : Number(isDirectory(status));
   },
   access: (files, given: Path, mode: number | null) =>
@@ -99,6 +98,7 @@ export const ON_PATHS: Readonly<Record<string, Operation>> = {
       return encodeName(textOf(prefix) + system.mkdtemp(path.slice(0, -"XXXXXX".length)), encoding);
     });
   },
+  mkstemp,
   symlink: (files, target: Path, given: Path) =>
     naming({ syscall: "symlink", path: textOf(target), dest: textOf(given) }, () => {
       const { system, path } = files.route(textOf(given), false, "write");
@@ -152,6 +152,19 @@ function changePath(
 
 function open(files: ProcessFiles, path: Path, flags: number, mode: number): number {
   return naming({ syscall: "open", path: textOf(path) }, () => files.open(textOf(path), flags, mode));
+}
+
+/** `request` is a symbol if the caller awaits a promise, and that caller gets a handle. */
+function mkstemp(files: ProcessFiles, prefix: Path, encoding: Encoding, request: unknown): unknown {
+  const flags = constants.O_RDWR | constants.O_CREAT | constants.O_EXCL;
+  return naming({ syscall: "mkstemp", path: `${textOf(prefix)}XXXXXX` }, () => {
+    for (;;) {
+      const path = textOf(prefix) + files.volume.nextTemporaryName();
+      const fd = attempt(() => files.open(path, flags, 0o600), ["EEXIST"]);
+      if (fd === undefined) continue;
+      return [encodeName(path, encoding), typeof request === "symbol" ? new FileHandle(files, fd) : fd];
+    }
+  });
 }
 
 function withPathOrFd<T>(
