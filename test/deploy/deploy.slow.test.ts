@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -63,14 +62,13 @@ test("the template has all settings of the plain unit, and its four nodes leave 
   assert.ok(4 * Number(/^MemoryMax=(\d+)%$/mu.exec(template)![1]) <= 90);
 });
 
-test("Kubernetes accepts every resource", () => {
-  const load = createRequire(import.meta.url);
+test("Kubernetes accepts every resource", async () => {
   const resources = parseAllDocuments(read("kubernetes.yaml")).map(
     (document) => document.toJS() as { apiVersion: string; kind: string },
   );
   for (const resource of resources) {
     const { apiVersion, kind } = resource;
-    const models = load(`kubernetes-models/${apiVersion}/${kind}`) as Record<
+    const models = (await import(`kubernetes-models/${apiVersion}/${kind}`)) as Record<
       string,
       new (data: object) => { validate(): void }
     >;

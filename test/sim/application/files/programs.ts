@@ -5,7 +5,6 @@
  * or descriptor.
  */
 import fs from "node:fs";
-import { dirname } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
@@ -202,8 +201,6 @@ async function onPath(step: Step, values, opened): Promise<unknown> {
   if (step.name === "cp" && hasEntries(values[0]) && hasEntries(values[1])) return undefined;
   // An asynchronous copy looks at both paths at once, so either may give the error.
   if (step.name === "cp" && step.style !== "sync" && hasTwoErrors(values[0], values[1])) return undefined;
-  // Node 24 aborts the process if cpSync meets a broken link as its target.
-  if (step.name === "cp" && step.style === "sync" && isBrokenLink(values[1])) return undefined;
   const result = await call(step, values);
   if (step.name === "open") return void opened.unshift(result);
   if (step.name !== "opendir") return result;
@@ -215,8 +212,6 @@ async function onPath(step: Step, values, opened): Promise<unknown> {
 async function onDescriptor(step: Step, values: unknown[], opened): Promise<unknown> {
   const index = step.file % Math.max(1, opened.length);
   const file = opened[index] ?? CLOSED_FD;
-  // Node 24 aborts the process if a handle reads with a length that is no integer.
-  if (typeof file !== "number" && step.name === "read" && !Number.isInteger(values[2] ?? 0)) return undefined;
   if (typeof file !== "number") return file[step.name.replace(/^f/u, "")](...values);
   if (step.name === "close") opened[index] = CLOSED_FD;
   // Node's readFile ignores that fstat fails for a closed descriptor, and goes on with an arbitrary size.
@@ -248,11 +243,6 @@ function hasTwoErrors(source: unknown, target: unknown): boolean {
     }
   };
   return errorOf(source) !== "" && ["ENOTDIR", "ELOOP"].includes(errorOf(target));
-}
-
-function isBrokenLink(path: unknown): boolean {
-  if (typeof path !== "string" || fs.existsSync(path) || !fs.existsSync(`${dirname(path)}/.`)) return false;
-  return fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
 function copy(value: unknown): unknown {
