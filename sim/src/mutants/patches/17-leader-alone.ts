@@ -10,8 +10,7 @@ export const leaderAlone: readonly Mutant[] = [
       {
         file: "packages/paxos/src/leader/leadership.ts",
         anchor: "!quorum.isAcceptQuorum(votedBy)",
-        replacement:
-          "this.heartbeatRounds.isQuorumResponding() && !quorum.isAcceptQuorum(votedBy)",
+        replacement: "this.heartbeatRounds.isQuorumResponding() && !quorum.isAcceptQuorum(votedBy)",
       },
     ],
     expects: ["C2", "J1"],
