@@ -1,12 +1,12 @@
 /** Turns the calls that one life makes to Quorate into steps for faults, and into events of the story. */
 import { QuorateError } from "@quorate/base";
-import { HeldLock } from "@quorate/lock";
+import { HeldLock, type Lease } from "@quorate/lock";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import { findKey } from "../story/call-hints.ts";
 import { describeBeginning, noteCall, noteError, noteJob, noteResult } from "./call-notes.ts";
 import type { StepId } from "../faults/client-step.ts";
 import type { Steps } from "./steps.ts";
-import { COUNTED } from "../story/story.ts";
+import { COUNTED, type StoryEvent } from "../story/story.ts";
 import type { CallFault } from "../faults/kinds/kind.ts";
 import type { ClientStage } from "./stage.ts";
 import { type CallWatcher, type Invoke, type WatchedCall } from "../story/watched-calls.ts";
@@ -107,11 +107,13 @@ export class CallSteps implements CallWatcher {
       const isNecessary = call.isOptional && (this.#stage.keptCalls?.size ?? Infinity) <= FEW_CALLS;
       if (event !== null) story.endCall(event, call.shape === "replicate" ? "replica" : call.show(result), isNecessary);
       if (result instanceof HeldLock) this.#watchLock(result, false);
+      this.#followLease(call, result, event);
       noteResult(this.#stage, this.#machine, call, result, event);
       return result;
     } catch (error) {
       const isOwn = error instanceof QuorateError;
       noteError(story, call, error);
+      if (call.shape === "lock.extend" && isOwn && error.code === "LOCK_LOST") this.#loseLease(call, event);
       if (event !== null)
         story.endCall(event, isOwn ? `${error.code}, ${error.outcome}` : String(error).slice(0, 100), true);
       throw error;
@@ -153,6 +155,22 @@ export class CallSteps implements CallWatcher {
     this.#stage.draws.noteCall(this.#number, false);
     await new Promise<void>((resolve) => this.#machine.process.clock.after(LEFT_OUT_MS, resolve));
     throw new QuorateError("DEADLINE", "not-applied", LEFT_OUT);
+  }
+
+  /** A lease is meant to outlive its client, so it is never a leak. */
+  #followLease(call: WatchedCall, result: unknown, event: StoryEvent | null): void {
+    const { leases } = this.#steps;
+    if (call.shape === "lock.lease") this.#stage.story.count(COUNTED.locksHeld);
+    if (call.shape === "lock.lease" || call.shape === "lock.extend") leases.set((result as Lease).id, result as Lease);
+    if (call.shape !== "lock.release") return;
+    if (result === true) leases.delete(call.values[0] as string);
+    else this.#loseLease(call, event);
+  }
+
+  #loseLease({ values: [id] }: WatchedCall, event: StoryEvent | null): void {
+    this.#steps.leases.delete(id as string);
+    this.#stage.story.count(COUNTED.locksLost);
+    if (event !== null) event.isNotable = true;
   }
 
   #watchLock(held: HeldLock, tellsGrant: boolean): void {

@@ -1,4 +1,5 @@
 /** The steps of the user's code, at which faults strike: how they are numbered, and what happens at each. */
+import type { Lease } from "@quorate/lock";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import type { ClientStep, StepId } from "../faults/client-step.ts";
@@ -43,6 +44,8 @@ export class Steps {
   readonly counter: StepCounter;
   /** Its locks, and the functions that it runs for a lock, a job or a schedule. */
   holdings = 0;
+  /** By id: the leases that it has taken or extended, and has not released. */
+  readonly leases: Map<string, Lease> = new Map();
   /** Called when a timer is set. Returns the function that takes its step. */
   prepareTimer: (ms: number) => () => void = () => {
     const site = findCallSite();
@@ -108,7 +111,7 @@ export class Steps {
       place: `${when} ${line}`,
       begins,
       key,
-      isHolder: this.holdings > 0,
+      isHolder: this.holdings > 0 || this.leases.values().some((lease) => lease.remainingMs() > 0),
     };
     return strikeAt(this.#stage, { machine: this.#machine, node: this.#node, when, line }, step);
   }

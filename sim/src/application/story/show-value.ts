@@ -1,7 +1,7 @@
 /** Formats arguments, results, messages and records. A long one keeps its start, and the parts that the violation names. */
 import { readableText, showData } from "@quorate/base";
 import { KvEntry } from "@quorate/kv";
-import { HeldLock } from "@quorate/lock";
+import { HeldLock, type Lease } from "@quorate/lock";
 import { type Clues, findMention, NO_CLUES, UUID } from "./clues.ts";
 
 const START_LENGTH = 160;
@@ -60,6 +60,7 @@ function simplify(value: unknown, parents: readonly object[], search: { clues: C
   if (value instanceof KvEntry)
     return parents.length === 0 ? inner(value.value) : { [String(inner(value.key))]: inner(value.value) };
   if (value instanceof HeldLock) return { token: value.token };
+  if (isLease(value)) return { id: value.id, token: value.token, validMs: value.validMs };
   if (value instanceof Uint8Array) return simplifyBytes(value, search.clues);
   if (Array.isArray(value)) return value.slice(0, search.partsLeft).map(inner);
   if (value instanceof Set) return new Set(Array.from(value, inner));
@@ -70,6 +71,10 @@ function simplify(value: unknown, parents: readonly object[], search: { clues: C
     ([name, field]) => field !== null || (name !== "previous" && name !== "found"),
   );
   return Object.fromEntries(fields.map(([name, field]) => [name, inner(field)]));
+}
+
+function isLease(value: object): value is Lease {
+  return "id" in value && "token" in value && "validMs" in value && "remainingMs" in value;
 }
 
 /** Binary formats such as Protobuf keep texts as they are, and hexadecimal digits would hide them. */

@@ -56,6 +56,7 @@ const WRITES = new Set(
   ),
 );
 const OTHER_CALLS = new Set("acquire barrier count get range read tryAcquire withLock".split(" "));
+const LEASE_CALLS = new Set(["lock.lease", "lock.extend", "lock.release"]);
 const TAKES_CALLBACK = new Set(["schedule", "transact", "withLock", "work"]);
 const TAKES_DEFINITION = new Set(["actor", "keyed", "machine", "queue", "room", "table"]);
 const TAKES_TRANSACTION_PARTS = /(?:^|\.)transaction\.(?:when|do|otherwise)$/u;
@@ -156,7 +157,8 @@ export class WatchedCalls {
     const isQuery = named?.queries.includes(name) === true;
     const isCommand = named?.commands.includes(name) === true || (shape.includes(".at.") && roomMethods.includes(name));
     const isWrite = !isBuffered && !isQuery && (isCommand || WRITES.has(name));
-    const isOptional = (isWrite || (!isBuffered && (isQuery || OTHER_CALLS.has(name)))) && !site.isIndirect;
+    const isOther = isQuery || OTHER_CALLS.has(name) || LEASE_CALLS.has(shape);
+    const isOptional = (isWrite || (!isBuffered && isOther)) && !site.isIndirect;
     const show = (result: unknown): string => this.#watcher.show(name === "next" ? yieldedBy(result) : result);
     const call = { text, shape, site, values, isWrite, isOptional, show };
     if (shape !== "call" && shape !== "read") return call;
