@@ -102,11 +102,7 @@ export class Transfers implements Omit<Workload, "verify"> {
     await client.keyed(books).at(sender).call(this.#entryOf(sender, "last"), PATIENT);
     const sent = contents.rooms.get(sender)!.slice(1);
     await this.#checkTarget(sent, () => client.keyed(books).at(this.#inbox).read(null, PATIENT), isWhole);
-    await this.#checkTarget(
-      sent,
-      async () => (await client.log<string>(FEED).read(PATIENT)).map(({ value }) => value),
-      isWhole,
-    );
+    await this.#checkTarget(sent, () => readFeed(client), isWhole);
   }
 
   async #checkTarget(sent: readonly string[], read: () => Promise<readonly string[]>, isWhole: boolean): Promise<void> {
@@ -157,4 +153,10 @@ export class Transfers implements Omit<Workload, "verify"> {
 
 function names(writes: readonly GroupWrites[], { machine, key }: Target): boolean {
   return writes.some(({ spans }) => spans.some((each) => each.machine === machine && hasKey(each.span, key)));
+}
+
+/** With low limits, a page has a single entry. */
+async function readFeed(client: VirtualClient, after: number = 0): Promise<readonly string[]> {
+  const page = await client.log<string>(FEED).read({ ...PATIENT, after });
+  return page.length === 0 ? [] : [...page.map(({ value }) => value), ...(await readFeed(client, page.at(-1)!.index))];
 }
