@@ -14,7 +14,7 @@ export type {
   LockListing,
 } from "./client/lock-client.ts";
 export { LEASE_RULES } from "./client/arguments.ts";
-export { decodeLeaseId } from "./client/lease-id.ts";
+export { decodeLeaseId, encodeLeaseId } from "./client/lease-id.ts";
 export type { ClaimState, LockMode, Want } from "./machine/claim.ts";
 export type { ForcedClaim, LockCommand, LockRefusal, LockResult } from "./machine/command.ts";
 export type { Leader } from "./machine/election.ts";

@@ -4,6 +4,7 @@ import type { LockOperation } from "../facts/operations.ts";
 import { compare, KvError, kv, operation } from "@quorate/kv";
 import { type AcquireOptions, election, type HeldLock, lock as lockClientOf, type Want } from "@quorate/lock";
 import type { ReadLevel, ReadOptions } from "@quorate/machine";
+import { leaseAndWork, repeatRequest, useRecentId } from "./lease-operations.ts";
 import { passOn } from "./pass-on.ts";
 import { workUnderLock } from "./work-under-lock.ts";
 
@@ -33,6 +34,10 @@ const LONG_HOLD_MS_MAX = 12_000;
  * it.
  */
 const LOCK_DELAY_MS_MAX = 1500;
+const HOLD_LIMIT_MS_MAX = 100;
+const BRIEF_DELAY_MS = 10;
+/** A lease has the locks and the mode of one of these operations. */
+const LEASED_AS: readonly LockOperation[] = ["exclusive", "exclusive", "shared", "permits", "several"];
 const READ_LEVELS: readonly ReadLevel[] = ["linearizable", "lease", "session", "stale"];
 
 /** Returns a request for one exclusive lock. */
@@ -114,6 +119,33 @@ async function acquireAndWork(
   if (held === null) return;
   await workUnderLock(turn, wants, held, act);
   await held.release();
+}
+
+/** Works under a lock with `holdMsMax`, often for longer than that. */
+async function holdWithLimit(turn: LockTurn): Promise<void> {
+  const { world, client, locks, randomBits } = turn;
+  const { wants, options } = drawClaim({ ...turn, kind: "try" });
+  const holdMsMax = 1 + (randomBits(32) % HOLD_LIMIT_MS_MAX);
+  const held = await locks.acquire(wants[0]!.lock, { ...options, holdMsMax });
+  world.checks?.locks.deadlines.checkHoldLimit(`client ${client.id}`, held, holdMsMax);
+  await workUnderLock(turn, wants, held, async () => undefined, 3 * holdMsMax);
+  await held.release();
+}
+
+function takeLease(turn: LockTurn): Promise<void> {
+  const kind = LEASED_AS[turn.randomBits(33) % LEASED_AS.length]!;
+  const { wants, options } = drawClaim({ ...turn, kind });
+  return leaseAndWork(turn, wants, options);
+}
+
+/** The other operations keep their locks for so long that a short run would have few leases. So most claims get a lock of their own. */
+function drawClaim(turn: LockTurn): { readonly wants: readonly Want[]; readonly options: AcquireOptions } {
+  const { randomBits } = turn;
+  const wants = wantsOf(turn) as readonly Want[] & { readonly 0: Want };
+  const options = optionsOf(wants, randomBits);
+  if (randomBits(34) % 6 === 0) return { wants, options };
+  const brief = wants.map((want) => ({ ...want, lock: `brief-${want.lock}` }));
+  return { wants: brief, options: { ...options, delayMs: (randomBits(35) % 3) * BRIEF_DELAY_MS } };
 }
 
 /** Acquires a lock that no other client wants, and keeps it for up to twelve seconds. */
@@ -252,4 +284,8 @@ export const LOCK_IMPLEMENTATIONS: Readonly<Record<LockOperation, (turn: LockTur
   look: queryLocks,
   abandon,
   "pass-on": passOn,
+  "hold-max": holdWithLimit,
+  lease: takeLease,
+  "repeat-lease": repeatRequest,
+  "use-lease-id": useRecentId,
 };

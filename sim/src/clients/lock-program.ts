@@ -1,19 +1,22 @@
 import { QuorateError } from "@quorate/base";
 import { lock } from "@quorate/lock";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
+import type { LockOperation } from "../facts/operations.ts";
+import { createSecretSource } from "../world/seeded-secrets.ts";
 import { FencedResource } from "./fenced-resource.ts";
+import type { SharedLeases } from "./lease-operations.ts";
 import { LOCK_IMPLEMENTATIONS } from "./lock-operations.ts";
 import type { Program } from "./program.ts";
 
 /**
- * Creates a program that performs the lock operations that the configuration lists. All clients
- * that run it share the external resources that the locks protect.
+ * Returns a function that creates a program which performs these lock operations. All clients
+ * of these programs share the external resources that the locks protect, and their leases.
  */
-export function createLockProgram(): Program {
+export function createLockPrograms(): (lockOperations: readonly LockOperation[]) => Program {
   const resources = new Map<string, FencedResource>();
-  return async (world, client, number) => {
-    const locks = lock(client.caller, client.process.clock);
-    const { lockOperations } = world.config;
+  const leases: SharedLeases = { beliefs: new Map(), requests: [] };
+  return (lockOperations) => async (world, client, number) => {
+    const locks = lock(client.caller, client.process.clock, { drawSecret: createSecretSource(world.seed, client.id) });
     const resourceOf = (name: string): FencedResource => {
       const externalResource = resources.get(name) ?? new FencedResource(name, world);
       resources.set(name, externalResource);
@@ -24,7 +27,7 @@ export function createLockProgram(): Program {
       const randomBits = (what: number): number => keyedBits(world.seed, Purpose.program, number, count, what);
       const kind = lockOperations[randomBits(10) % lockOperations.length]!;
       try {
-        await LOCK_IMPLEMENTATIONS[kind]({ world, client, locks, kind, resourceOf, randomBits });
+        await LOCK_IMPLEMENTATIONS[kind]({ world, client, locks, leases, kind, resourceOf, randomBits });
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         world.failed(client, error, `${kind} by client ${number}`);

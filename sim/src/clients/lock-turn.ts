@@ -3,12 +3,14 @@ import type { LockOperation } from "../facts/operations.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 import type { FencedResource } from "./fenced-resource.ts";
+import type { SharedLeases } from "./lease-operations.ts";
 
 /** One operation of a lock client. */
 export interface LockTurn {
   readonly world: ModelCluster;
   readonly client: SimulatedClient;
   readonly locks: LockClient;
+  readonly leases: SharedLeases;
   readonly kind: LockOperation;
   /** Returns the external resource that a lock protects. */
   readonly resourceOf: (lock: string) => FencedResource;

@@ -4,12 +4,13 @@ import { rangesMachine } from "@quorate/keyed";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import { initialPositions, type PositionRange } from "@quorate/ranges";
 import type { RunConfig } from "../facts/config.ts";
+import { DEADLINE_OPERATIONS } from "../facts/operations.ts";
 import { type LogMachines, MAIN_GROUP, OWN_MACHINES } from "../model/machines-under-test.ts";
 import { backupProgram, saveAndRestore } from "./backup-program.ts";
 import { keyedProgram, readAllKeys } from "./keyed-program.ts";
 import { readEverything, kvProgram, readProgram } from "./kv-program.ts";
 import { withLastCalls } from "./last-calls.ts";
-import { createLockProgram } from "./lock-program.ts";
+import { createLockPrograms } from "./lock-program.ts";
 import { laterRelease, PROBE_MACHINE, probeMachine, probeProgram } from "./next-release.ts";
 import { type SystemUnderTest, withLimitedToken } from "./program.ts";
 import { storeProgram } from "./store-program.ts";
@@ -33,7 +34,10 @@ const TIGHT_STORE_LIMITS = { keyBytesMax: 64, valueBytesMax: 4096, pageBytesMax:
 export function quorateUnderTest(config: RunConfig): SystemUnderTest {
   const { kvClients, readClients, storeClients, lockClients, watchClients, keyedClients, groups } = config;
   const { backupClients = 0, lockOperations } = config;
-  const lockProgram = createLockProgram();
+  const createLockProgram = createLockPrograms();
+  const lockProgram = createLockProgram(lockOperations);
+  const leaseOperations = DEADLINE_OPERATIONS.filter((operation) => lockOperations.includes(operation));
+  const leaseProgram = withLimitedToken(createLockProgram(leaseOperations));
   const needsAdmin = lockOperations.some((operation) => ["force", "force-now", "look"].includes(operation));
   return {
     machinesOf: (group) => (group === MAIN_GROUP ? mainMachines(config) : keyedMachines(config, group)),
@@ -46,6 +50,7 @@ export function quorateUnderTest(config: RunConfig): SystemUnderTest {
       probeProgram,
       ...repeatValue(withLimitedToken(keyedProgram), groups === 1 ? 0 : keyedClients),
       ...repeatValue(backupProgram, backupClients),
+      ...repeatValue(leaseProgram, leaseOperations.length === 0 ? 0 : lockClients),
     ].map(withLastCalls),
     readBack: async (world, client, number) => {
       await readEverything(world, client, number);

@@ -39,6 +39,7 @@ export async function workUnderLock(
   }
   checker.checkConsistency();
   const isForced = held.revoked || world.lockClaims.isForced(held);
-  if (held.state === "lost" && !isForced) world.checks?.calm.lockLost(client.id, name, held.token);
+  const isTooLong = (held.signal.reason as QuorateError | undefined)?.reason === "lock-held-too-long";
+  if (held.state === "lost" && !isForced && !isTooLong) world.checks?.calm.lockLost(client.id, name, held.token);
   world.lockClaims.releasedOrLost(client, held, held.state === "lost");
 }

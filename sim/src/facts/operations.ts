@@ -1,5 +1,5 @@
-/** The operations that lock clients perform. `clients/lock-operations.ts` implements them. */
-export const LOCK_OPERATIONS = [
+/** The operations on the locks of sessions. */
+export const SESSION_LOCK_OPERATIONS = [
   "exclusive",
   "shared",
   "permits",
@@ -19,8 +19,14 @@ export const LOCK_OPERATIONS = [
   "pass-on",
 ] as const;
 
+/** The operations on locks with a deadline. */
+export const DEADLINE_OPERATIONS = ["hold-max", "lease", "repeat-lease", "use-lease-id"] as const;
+
+/** The operations that lock clients perform. `clients/lock-operations.ts` implements them. */
+export const LOCK_OPERATIONS: readonly LockOperation[] = [...SESSION_LOCK_OPERATIONS, ...DEADLINE_OPERATIONS];
+
 /** One of the {@link LOCK_OPERATIONS}. */
-export type LockOperation = (typeof LOCK_OPERATIONS)[number];
+export type LockOperation = (typeof SESSION_LOCK_OPERATIONS | typeof DEADLINE_OPERATIONS)[number];
 
 /** The operations that store clients perform. `clients/store-operations.ts` implements them. */
 export const STORE_OPERATIONS = [

@@ -1,6 +1,11 @@
 import type { ConfigOptions, RunConfig } from "../facts/config.ts";
 import { hashText, keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
-import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
+import {
+  DEADLINE_OPERATIONS,
+  type LockOperation,
+  SESSION_LOCK_OPERATIONS,
+  STORE_OPERATIONS,
+} from "../facts/operations.ts";
 import { FAULT_KINDS, type FaultKind, SCENARIO_KINDS } from "../facts/fault.ts";
 import { LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
 import { dataLimitsOf } from "../facts/data-limits.ts";
@@ -275,6 +280,13 @@ function someOf<T>(seed: number, what: number, all: readonly T[]): readonly T[] 
   return all.filter((_, index) => index === first || keyedBits(seed, Purpose.swarm, what, index + 1) % 2 === 0);
 }
 
+/** One run of three has locks with deadlines. */
+function lockOperationsOf(seed: number): readonly LockOperation[] {
+  const ofSessions = someOf(seed, 201, SESSION_LOCK_OPERATIONS);
+  if (keyedBits(seed, Purpose.swarm, 202) % 3 > 0) return ofSessions;
+  return [...ofSessions, ...DEADLINE_OPERATIONS];
+}
+
 /**
  * If the options allow only this many kinds of fault or fewer, a run ignores its theme, because
  * most themes use none of the allowed kinds.
@@ -386,7 +398,7 @@ function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunC
     storeClients: pick(31, [0, 1, 1, 2]),
     storeOperations: someOf(seed, 200, STORE_OPERATIONS),
     lockClients: pick(3, [2, 2, 3]),
-    lockOperations: someOf(seed, 201, LOCK_OPERATIONS),
+    lockOperations: lockOperationsOf(seed),
     watchClients: pick(16, [1, 1, 2]),
     keyedClients: pick(38, sizes.keyedClients),
     keyedSessionTtlMs: pick(39, [1000, 3000, 300_000]),

@@ -10,9 +10,12 @@ export interface Holder {
   readonly process: { readonly isAlive: boolean; readonly isStopped: boolean };
 }
 
+/** A `HeldLock` or a `LeaseBelief`. */
+type Belief = Pick<HeldLock, "names" | "token" | "revoked" | "remainingMs">;
+
 interface Claim {
   readonly client: Holder;
-  readonly held: HeldLock;
+  readonly held: Belief;
   readonly want: Want;
 }
 
@@ -48,7 +51,7 @@ export class LockClaims {
   }
 
   /** Called when a client has acquired the locks. They may have expired already. */
-  granted(wants: readonly Want[], client: Holder, held: HeldLock): void {
+  granted(wants: readonly Want[], client: Holder, held: Belief): void {
     for (const want of wants) {
       const { lock } = want;
       this.#observer.lockHeld(lock, client.id, held.token);
@@ -60,7 +63,7 @@ export class LockClaims {
   }
 
   /** Called when the holder of these locks acts under them. */
-  holderActs(held: HeldLock): void {
+  holderActs(held: Belief): void {
     if (this.isForced(held)) {
       this.#coverage.hit("lock used after its immediate forced release");
       return;
@@ -93,7 +96,7 @@ export class LockClaims {
   }
 
   /** Called when a client has released the locks of `held`, or has lost them (`lost`). */
-  releasedOrLost({ id }: Holder, held: HeldLock, lost: boolean): void {
+  releasedOrLost({ id }: Holder, held: Belief, lost: boolean): void {
     for (const lock of held.names) {
       this.#observer.lockGone(lock, id, held.token, lost);
       if (lost) this.#orphaned.add(lock);
@@ -106,7 +109,7 @@ export class LockClaims {
    * Whether one of these locks was released by force with the option `now`. The API documents that
    * two clients may then believe that they hold the lock.
    */
-  isForced({ names, token }: HeldLock): boolean {
+  isForced({ names, token }: Belief): boolean {
     return this.#forcedLocks.includesAny(names, token);
   }
 

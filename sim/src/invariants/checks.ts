@@ -1,7 +1,7 @@
 import type { QuorateError, RequestId } from "@quorate/base";
 import { KV_NAME } from "@quorate/kv";
 import { LOCK_MACHINE } from "@quorate/lock";
-import type { MachineDefinition, Reply, Settled, Shape } from "@quorate/machine";
+import { type MachineDefinition, machineNameOf, type Reply, type Settled, type Shape } from "@quorate/machine";
 import type { PositionRange } from "@quorate/ranges";
 import type { Report } from "../facts/catalogue.ts";
 import type { Coverage } from "../facts/coverage.ts";
@@ -88,7 +88,7 @@ export class Checks {
 
   /** Called when a client received the reply to a command. */
   replied(who: string, machine: string, reply: Reply): void {
-    if (this.#hasLocks && machine === LOCK_MACHINE && this.locks.isLaterGrant(reply)) return;
+    if (this.#hasLocks && machineNameOf(machine) === LOCK_MACHINE && this.locks.isLaterGrant(reply)) return;
     this.sessions.checkReply(reply, `a call of ${machine} by ${who}`);
   }
 

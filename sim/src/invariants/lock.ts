@@ -1,29 +1,32 @@
 import { commandsOf } from "../ghost/value.ts";
-import { type DescribedClaim, type DescribedLock, type HeldLock, LOCK_MACHINE, lockMachine } from "@quorate/lock";
-import { type Composite, type Reply, SESSION_MACHINE } from "@quorate/machine";
+import {
+  type DescribedClaim,
+  type DescribedLock,
+  type HeldLock,
+  LEASE_CLAIM,
+  LOCK_MACHINE,
+  lockMachine,
+} from "@quorate/lock";
+import { type Composite, machineNameOf, type Reply, SESSION_MACHINE } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { LockHistory } from "../ghost/lock-past.ts";
 import type { GhostSessions } from "../ghost/sessions.ts";
 import type { SettledRequest } from "../ghost/step-outcomes.ts";
 import { Checker } from "./checker.ts";
 import { ElectionChecker } from "./election.ts";
+import { DeadlineChecker, type Grant } from "./lock-deadlines.ts";
 
 const { command: commandCodec, query: queryCodec, answer: answerCodec, result: resultCodec } = lockMachine.codecs;
 const LOCKS_MAX = 100;
 const LIST_QUERY = queryCodec.encode({ kind: "list", prefix: "", after: "", limit: LOCKS_MAX });
 
-interface Grant {
-  readonly lock: string;
-  readonly token: number;
-  readonly session: number;
-}
-
 /**
- * Checks the locks in the log after each step (I1 to I5, I7): who holds each lock, who waits, and in
+ * Checks the locks in the log after each step (I1 to I5, I7, I8): who holds each lock, who waits, and in
  * which order. It also checks the answers to clients' queries (J7). `LockClaims` checks the locks
  * that clients believe they hold.
  */
 export class LockChecker extends Checker {
+  readonly deadlines: DeadlineChecker = new DeadlineChecker(this.report, this.coverage);
   readonly #sessions: GhostSessions;
   readonly #history = new LockHistory();
   #appliedTo = 0;
@@ -42,6 +45,8 @@ export class LockChecker extends Checker {
   readonly #highestTokens = new Map<string, { any: number; exclusive: number }>();
   /** By claim, for those that the log has queued: the fencing token, or 0 before the grant. */
   readonly #laterGrants = new Map<string, number>();
+  /** By owner, for the claims that are or will be leases. */
+  readonly #secrets = new Map<string, string>();
   /** Called with each grant that the log has ended. */
   onGrantEnded: (lock: string, token: number) => void = () => undefined;
 
@@ -54,7 +59,7 @@ export class LockChecker extends Checker {
     if (entry.slot <= this.#appliedTo) return;
     this.#appliedTo = entry.slot;
     if (!tookEffect || entry.kind !== "batch") return;
-    const isDue = composite.logTimeMs >= this.#dueMs;
+    const isDue = composite.logTimeMs >= Math.min(this.#dueMs, this.deadlines.dueMs);
     this.#dueMs = composite.dueMs();
     if (!isDue && !concernsLocks(entry)) return;
     this.#recordStep(entry, this.ghost.outcomes.all, composite.logTimeMs);
@@ -67,8 +72,8 @@ export class LockChecker extends Checker {
       const where = `after slot ${entry.slot}, at node ${node}, ${lock.name}`;
       this.#checkHoldersAreCompatible(where, lock);
       for (const holder of lock.occupants) {
-        const grantKey = `${lock.name} ${nameOf(holder)} ${holder.token}`;
-        grants.set(grantKey, { lock: lock.name, token: holder.token, session: holder.session });
+        const grantKey = `${lock.name} ${this.#identify(holder)} ${holder.token}`;
+        grants.set(grantKey, { ...holder, lock: lock.name });
         if (this.#grants.has(grantKey)) continue;
         this.#checkGrant(where, lock, holder);
         if (this.#laterGrants.has(nameOf(holder))) this.#laterGrants.set(nameOf(holder), holder.token);
@@ -78,18 +83,32 @@ export class LockChecker extends Checker {
     }
     for (const lock of locks) this.#checkFreeLocksAreGranted(`after slot ${entry.slot}, at node ${node}`, lock, locks);
     for (const [grant, { lock, token }] of this.#grants) if (!grants.has(grant)) this.onGrantEnded(lock, token);
+    this.deadlines.checkStep(`after slot ${entry.slot}, at node ${node}`, grants, composite.logTimeMs);
     this.#grants = grants;
-    this.#queues = new Map(locks.map((lock) => [lock.name, lock.waiters.map(nameOf)]));
+    this.#queues = new Map(locks.map((lock) => [lock.name, lock.waiters.map(this.#identify)]));
   }
+
+  /** Returns a name that a claim keeps when it passes to another session, or becomes a lease. */
+  readonly #identify = (claim: DescribedClaim): string => {
+    const secret = this.#secrets.get(nameOf(claim));
+    return secret === undefined ? nameOf(claim) : `the claim of log time ${claim.queuedAtMs} with the secret ${secret}`;
+  };
 
   #recordStep(entry: Entry, step: readonly SettledRequest[], logTimeMs: number): void {
     for (const [index, { machine, request, command }] of commandsOf(entry.bytes).entries()) {
       const { settlement, isNew } = step[index]!;
-      if (machine !== LOCK_MACHINE || !isNew || settlement.error !== "") continue;
+      if (machineNameOf(machine) !== LOCK_MACHINE || !isNew || settlement.error !== "") continue;
       const { bytes, revision } = settlement;
       this.#answeredAtMs.set(request.session, this.ghost.trueMs);
-      this.#history.addCommand(commandCodec.decode(command), request.session, bytes, revision, logTimeMs);
-      const result = resultCodec.decode(bytes);
+      const [sent, result] = [commandCodec.decode(command), resultCodec.decode(bytes)];
+      this.#history.addCommand(sent, request.session, bytes, revision, logTimeMs);
+      this.deadlines.noteResult(result, this.ghost.trueMs);
+      if (sent.kind === "acquire" || sent.kind === "collect") {
+        const owner = nameOf({ session: request.session, claim: sent.claim });
+        if (sent.kind === "acquire" && sent.deadline?.secret) this.#secrets.set(owner, sent.deadline.secret);
+        if (result.kind === "lease")
+          this.#secrets.set(nameOf({ session: result.sequence, claim: LEASE_CLAIM }), this.#secrets.get(owner)!);
+      }
       if (result.kind === "claim" && result.status.state === "queued")
         this.#laterGrants.set(nameOf({ session: result.session, claim: result.status.claim }), 0);
     }
@@ -182,11 +201,11 @@ export class LockChecker extends Checker {
       );
     }
     this.#highestTokens.set(name, { any: token, exclusive: mode === "exclusive" ? token : highest.exclusive });
-    if (state === "held" && !this.#sessions.isAlive(session)) {
+    if (state === "held" && holder.isLease !== true && !this.#sessions.isAlive(session)) {
       const why = `whose session is over: ${this.#sessions.whyEnded(session)}`;
       this.report("I3", `${where} is granted to ${nameOf(holder)}, ${why}`);
     }
-    this.#checkGrantOrder(where, nameOf(holder), this.#queues.get(name) ?? [], waiters.map(nameOf));
+    this.#checkGrantOrder(where, this.#identify(holder), this.#queues.get(name) ?? [], waiters.map(this.#identify));
   }
 
   /** Checks I7: the end of a session takes its claims out of all queues. */
@@ -218,7 +237,7 @@ function isCompatibleWithHolders(
 }
 
 function nameOf({ session, claim }: { readonly session: number; readonly claim: number }): string {
-  return `claim ${claim} of session ${session}`;
+  return claim === LEASE_CLAIM ? `lease ${session}` : `claim ${claim} of session ${session}`;
 }
 
 /**
@@ -229,7 +248,8 @@ function nameOf({ session, claim }: { readonly session: number; readonly claim: 
 function concernsLocks({ bytes }: Entry): boolean {
   const commands = commandsOf(bytes);
   return (
-    commands.length === 0 || commands.some(({ machine }) => machine === LOCK_MACHINE || machine === SESSION_MACHINE)
+    commands.length === 0 ||
+    commands.some(({ machine }) => machineNameOf(machine) === LOCK_MACHINE || machine === SESSION_MACHINE)
   );
 }
 

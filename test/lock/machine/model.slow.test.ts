@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type DescribedClaim, lockMachine, type LockShape, type Want } from "@quorate/lock";
+import { type DescribedClaim, LEASE_CLAIM, lockMachine, type LockShape, type Want } from "@quorate/lock";
 import * as fc from "fast-check";
-import { LEASE_CLAIM } from "../../../packages/lock/src/machine/claim.ts";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
 import { assertCoverage } from "../../seeded-random.ts";
 

@@ -1,8 +1,7 @@
 /** Judges the calls for leases: `lease`, `extend` and `release` (lock rules 7, 9 and 10). */
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import { decodeLeaseId, type Lease } from "@quorate/lock";
-import { encodeLeaseId } from "../../../packages/lock/src/client/lease-id.ts";
+import { decodeLeaseId, encodeLeaseId, type Lease } from "@quorate/lock";
 import type { Caller } from "../harness/run.ts";
 import type { Context } from "./acquisition.ts";
 import {

@@ -1,6 +1,6 @@
 /** The locks as one list of claims in the order of their arrival, which is searched from the front after each step. */
 
-import { LEASE_CLAIM } from "../../../packages/lock/src/machine/claim.ts";
+import { LEASE_CLAIM } from "@quorate/lock";
 
 export const SESSION_TTL_MS = 1_500;
 

@@ -1068,6 +1068,16 @@ export const CASES: readonly Case[] = [
     witness: /door is awaited by claim 1 of session 99, whose session is over/,
   },
   {
+    id: "I8",
+    machines: ["lock"],
+    before: (scene) => {
+      withSessions(scene);
+      lockSteps(scene, locked(8, [{ endsAtMs: 500 }], []), locked(8, [{ endsAtMs: 900 }], []));
+    },
+    broken: (scene) => lockSteps(scene, locked(8, [{ endsAtMs: 700 }], [])),
+    witness: /the grant of door with token 5 is held, and its end has moved from 900 to 700/,
+  },
+  {
     id: "I4",
     machines: ["lock"],
     before: (scene) => {

@@ -49,6 +49,20 @@ test("reducers with maps outlast crashes in the middle of their snapshots", asyn
   assert.ok(Object.keys(coverage).some((event) => /^crash while \w+ a map$/u.test(event)));
 });
 
+releaseTest("the check of lost effects reads a log whose pages have one entry", () =>
+  runCleanly({ scenario: "losses", workloads: [], turn: 8 }, 8),
+);
+
+test("a failover loses leases, and grants their locks only after their time", async () => {
+  const { coverage } = await runCleanly({ scenario: "losses", workloads: [], turn: 12 }, 12);
+  assert.ok(coverage["lease lost with its entry"] > 0);
+});
+
+test("a restore ends the leases of its backup", async () => {
+  const { coverage } = await runCleanly(namedPlanOf("locks", 2), 2);
+  assert.ok(coverage["lease ended by a restore"] > 0);
+});
+
 const PLANS = Array.from({ length: 9_000 }, (_, seed) => planOf(seed));
 const workloadsOf = (plans) => new Set(plans.flatMap((plan) => plan?.workloads ?? []));
 const ALL = new Set(Object.keys(WORKLOADS));

@@ -12,6 +12,7 @@ import { attempt } from "../workloads/workload.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { TwoSites } from "../standby/two-sites.ts";
 import { cutFromStandby } from "./cuts.ts";
+import { LostLeases } from "./lost-leases.ts";
 import { books, Transfers } from "./transfers.ts";
 
 /** With the lag of a healthy standby, this is still below the wait of standby rule 12. */
@@ -33,6 +34,7 @@ export const losses: Scenario = {
     "half transaction named",
     "repair interrupted",
     "repair planned twice",
+    "lease lost with its entry",
   ],
   async run(run) {
     const random = run.random("layout");
@@ -59,17 +61,23 @@ export const losses: Scenario = {
     const writer = sites.connect(sites.east);
     await transfers.prepare(writer);
     await writer.close();
+    const leases = run.random("leases").below(4) === 0 ? new LostLeases(run, sites.connect(sites.east)) : null;
+    await leases?.prepare();
     await runDensePhase(run, sites.cluster, [transfers.namedStep], rttMs);
     await sites.operate(
       (operator) => operator.until("the standby", ({ isReady, lagMs }) => isReady && lagMs === 0),
       sites.cluster.nodes,
       STUCK_MS,
     );
-    const moving = await losePrimary(run, sites, { ghost, transfers, isBrief });
+    if (leases !== null) run.spawn(leases.keepTaking());
+    const moving = await losePrimary(run, sites, { ghost, transfers, isBrief, cutsMain: leases !== null });
+    leases?.stop();
     if (isBrief) run.hit("failover after a brief lag");
     const client = sites.connect(sites.west);
     disturbRepair(run, sites, client);
     const failingOver = failOver(sites);
+    const leasing = failingOver.then(() => leases?.verify(sites.connect(sites.west)));
+    run.spawn(leasing);
     // In half of the runs, only the repair meets random faults.
     if (random.below(2) === 0) await failingOver;
     await Promise.all([failingOver, run.disturb({ ms: FAULTS_MS, clusters: [sites.cluster] })]);
@@ -83,6 +91,7 @@ export const losses: Scenario = {
     const spans = report.spans.filter(({ group, owners }) => owners.length > 0 || !unwritten.includes(group));
     if (spans.length > 0) run.fail("Y10", `spans had two owners or none: ${JSON.stringify(spans)}`);
     await transfers.verify(client, report, isBrief);
+    await leasing;
   },
 };
 
@@ -120,7 +129,12 @@ function unlessPrimary(error: Error): void {
 async function losePrimary(
   run: ScenarioRun,
   sites: TwoSites,
-  { ghost, transfers, isBrief }: { ghost: GroupGhost; transfers: Transfers; isBrief: boolean },
+  {
+    ghost,
+    transfers,
+    isBrief,
+    cutsMain,
+  }: { ghost: GroupGhost; transfers: Transfers; isBrief: boolean; cutsMain: boolean },
 ): Promise<readonly Promise<unknown>[]> {
   const { world, cluster, east } = sites;
   const random = run.random("loss");
@@ -137,6 +151,7 @@ async function losePrimary(
   const aims = [...ghost.groups, "decide", "resolve", "reserve"] as const;
   const first = mover !== null && random.below(3) > 0 ? "import" : random.pick(aims);
   const more = Array.from({ length: random.below(3) }, () => random.pick([...aims, MAIN_GROUP]));
+  if (cutsMain) more.push(MAIN_GROUP);
   const cuts = [cutFromStandby(sites, first)];
   const endMs = world.nowMs + 1_000;
   while (cuts[0]!.group === null && world.nowMs < endMs && !isLagging) await sleep(10);

@@ -16,9 +16,9 @@ import { findLoss, judge, viewOf } from "./state-view.ts";
 
 /** Standby rule 10. */
 const CHANGED_BY_TAKEOVER = /^\.(?:revision|digest|timeline)$/u;
-/** Rules 37 and 43. */
+/** Rules 37 and 43, and lock rule 11. */
 const CHANGED_BY_RESTORE =
-  /^\.(?:revision$|ranges\.(?:readsFrom$|pauses\.)|quorate\.ranges\.dueMs$|effects\.verdicts)/u;
+  /^\.(?:revision$|ranges\.(?:readsFrom$|pauses\.)|(?:quorate\.ranges|lock)\.dueMs$|effects\.verdicts)/u;
 const DELIVERIES_VIEWED = 30;
 
 type Run = Pick<ScenarioRun, "random" | "fail" | "hit">;

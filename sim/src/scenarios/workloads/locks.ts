@@ -1,5 +1,5 @@
 import { compare, operation } from "@quorate/kv";
-import { election, type HeldLock } from "@quorate/lock";
+import { election, type HeldLock, type Lease } from "@quorate/lock";
 import type { CallOptions } from "@quorate/machine";
 import { eventually, PATIENT, type PromisedTime } from "../../facts/patience.ts";
 import { limitedRights } from "../../world/tokens-file.ts";
@@ -7,7 +7,9 @@ import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { attempt, keyTarget, sample, type Target, type Workload, type WorkloadKind } from "./workload.ts";
+import { LockHolders } from "./lock-holders.ts";
+import { LEASE_EVENTS, LockLeases } from "./lock-leases.ts";
+import { attempt, type Copy, keyTarget, sample, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 const NAMES = ["locks/a", "locks/b", "locks/c"];
 const FREED: PromisedTime = {
@@ -15,44 +17,44 @@ const FREED: PromisedTime = {
   promise: "the lock of a dead process is free after about ten seconds (guide/leader-election.md)",
 };
 
-/** A client relies on a lock until `untilMs`. */
-interface Belief {
-  readonly token: number;
-  readonly askedMs: number;
-  untilMs: number;
-}
-
-/** Clients take locks or are elected, and write under their tokens. */
+/** Clients take locks or are elected, and write under their tokens. Half of the runs also have leases and `holdMsMax`. */
 export const locks: WorkloadKind = {
   machines: [],
   steps: ["lock call", "lock call", "lock call", "kv call", "session renew", "session settle"],
   // A holder relies on its lease.
   excludes: ["clock-drift"],
-  events: ["fenced write applied", "fenced write refused", "lock not acquired"],
-  create: (run, cluster, connect) => new Locks(run, cluster, connect(limitedRights(cluster))),
+  events: ["fenced write applied", "fenced write refused", "lock not acquired", ...LEASE_EVENTS],
+  create: (run, cluster, connect) => new Locks(run, cluster, () => connect(limitedRights(cluster))),
 };
 
 class Locks implements Workload {
   readonly targets: readonly Target[] = [keyTarget("locks")];
   readonly #run: ScenarioRun;
-  readonly #cluster: VirtualCluster;
   /** Its session outlives the load, and so would a claim that it has forgotten. */
   readonly #resident: VirtualClient;
-  /** By lock: the holder with the highest token. */
-  readonly #latest = new Map<string, Belief>();
+  readonly #connect: () => VirtualClient;
+  readonly #holders: LockHolders;
+  readonly #leases: LockLeases | null;
   /** How often each write may have been applied. A write appends its lock, token and index to one key. */
   readonly #writes: (readonly number[])[] = [];
 
-  constructor(run: ScenarioRun, cluster: VirtualCluster, resident: VirtualClient) {
+  constructor(run: ScenarioRun, cluster: VirtualCluster, connect: () => VirtualClient) {
     this.#run = run;
-    this.#cluster = cluster;
-    this.#resident = resident;
-    cluster.clients.push(resident);
+    this.#connect = connect;
+    this.#resident = connect();
+    this.#holders = new LockHolders(run, cluster);
+    this.#leases = run.random("leases").below(2) === 0 ? new LockLeases(run, cluster, this.#holders) : null;
+    cluster.clients.push(this.#resident);
+  }
+
+  async prepare(client: VirtualClient): Promise<void> {
+    await this.#leases?.prepare(client);
   }
 
   async work(endMs: number): Promise<void> {
     const { world } = this.#run;
     const random = this.#run.random(`locks until ${endMs}`);
+    if (this.#leases !== null) this.#leases.abandonsUntilMs = endMs;
     const compete = async (): Promise<void> => {
       for (; world.nowMs < endMs; await world.sleep(random.below(60)))
         this.#run.countCall("locks", await this.step(this.#resident, random, { timeoutMs: random.pick([3, 30, 300]) }));
@@ -61,10 +63,16 @@ class Locks implements Workload {
   }
 
   async step(client: VirtualClient, random: Random, options: CallOptions): Promise<boolean> {
+    if (this.#leases !== null && random.below(2) === 0)
+      return this.#leases.step(client, random, options, NAMES, (lease) => this.#write(client, lease, options));
+    const holdMsMax = this.#leases === null ? 0 : random.pick([0, 10, 200]);
     const kind = random.pick(["acquire", "acquire", "tryAcquire", "campaign"] as const);
     const names = sample(random, NAMES, kind === "campaign" ? 1 : random.pick([1, 1, 2]));
-    const tokenBefore = Math.max(...names.map((name) => this.#latest.get(name)?.token ?? 0));
-    const [askedMs, acquiring] = [this.#run.world.time.trueMs, { ...options, delayMs: random.pick([0, 50]) }];
+    const tokenBefore = this.#holders.findHighestToken(names);
+    const [askedMs, acquiring] = [
+      this.#run.world.time.trueMs,
+      { ...options, holdMsMax, delayMs: random.pick([0, 50]) },
+    ];
     const { value: held = null } = await attempt(async () =>
       kind === "campaign"
         ? (await election(names[0]!, client.client, client.lock).campaign(new Uint8Array(1), acquiring)).held
@@ -75,7 +83,7 @@ class Locks implements Workload {
       return false;
     }
     if (held.token <= tokenBefore) this.#run.fail("Q7", `${names.join()} has token ${held.token} after ${tokenBefore}`);
-    this.#rely(held, askedMs);
+    this.#holders.addLock(held, askedMs);
     await new Promise<void>((resolve) => client.process.clock.after(random.below(30), resolve));
     await this.#write(client, held, options);
     const { outcome } = await attempt(() => held.release());
@@ -85,6 +93,7 @@ class Locks implements Workload {
 
   async verify(client: VirtualClient): Promise<void> {
     const run = this.#run;
+    await this.#leases?.verify(client, this.#connect);
     await eventually(
       run.world,
       "Q8",
@@ -108,21 +117,15 @@ class Locks implements Workload {
     }
   }
 
-  #rely(held: HeldLock, askedMs: number): void {
-    const { nowMs } = this.#run.world;
-    const belief = { token: held.token, askedMs, untilMs: nowMs + held.remainingMs() };
-    held.onState((state) => state === "held" || state === "jeopardy" || (belief.untilMs = 0));
-    for (const name of held.names) {
-      const other = this.#latest.get(name) ?? { token: 0, askedMs, untilMs: 0 };
-      const [older, newer] = other.token < belief.token ? [other, belief] : [belief, other];
-      const isWarned = older.askedMs > this.#cluster.stepTraps.sessionClosedMs;
-      if (older.untilMs > nowMs && isWarned)
-        this.#run.fail("Q7", `${name} is held under the tokens ${older.token} and ${newer.token}`);
-      this.#latest.set(name, newer);
-    }
+  async verifyCopy(client: VirtualClient, copy: Copy): Promise<void> {
+    await this.#leases?.verifyCopy(client, copy);
   }
 
-  async #write({ kv }: VirtualClient, { names, token }: HeldLock, options: CallOptions): Promise<void> {
+  async verifyLoss(client: VirtualClient): Promise<void> {
+    await this.#leases?.verifyLoss(client);
+  }
+
+  async #write({ kv }: VirtualClient, { names, token }: HeldLock | Lease, options: CallOptions): Promise<void> {
     const index = this.#writes.push([0, 1]) - 1;
     const append = operation.append("locks", `${names[0]} ${token} ${index};`);
     const { outcome, value } = await attempt(() =>
