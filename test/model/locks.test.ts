@@ -390,7 +390,9 @@ class LocksModel {
     assert.ok(!request.isRepeatable && request.lease === null, `${request.what} releases a lease that may be in use`);
   }
 
-  noteConfirmation({ caller, confirmations = [] }: Acquisition): void {
+  noteConfirmation(request: Acquisition | LeaseRequest): void {
+    if (request instanceof LeaseRequest) return;
+    const { caller, confirmations } = request;
     const atMs = this.run.world.nowMs;
     const { latencyMs = 0, untilMs = 0 } = this.#slowAnswers.get(caller) ?? {};
     confirmations.push({ atMs, arrivalMs: Math.min(atMs + latencyMs, untilMs) });
@@ -778,10 +780,12 @@ class LocksModel {
     await this.freeze(caller, ms, sleeps);
   }
 
-  lease = async (caller: Caller, ...rest) => void (await this.#startLease(caller, ...rest));
+  async lease(caller: Caller, names: string[], options): Promise<void> {
+    await this.#startLease(caller, names, options);
+  }
 
-  /** The caller goes on while it waits. */
-  async #startLease(caller: Caller, names: string[], { isRepeatable, ...options }): Promise<LeaseRequest> {
+  /** After `waitMs`, the caller goes on while it waits. */
+  async #startLease(caller: Caller, names: string[], { isRepeatable, ...options }, waitMs = 6): Promise<LeaseRequest> {
     if (isRepeatable) options.requestId = `00000000-0000-4000-8000-${String(++this.#count).padStart(12, "0")}`;
     const request = new LeaseRequest(this, this.#leases, caller, names, {
       ...options,
@@ -789,7 +793,7 @@ class LocksModel {
     });
     this.#requests.getOrInsert(caller, []).push(request);
     if (isRepeatable) this.#repeatable.set(request.secret!, { names, options });
-    for (let ms = 0; ms < 6 && !request.isOver; ms += 2) await caller.sleep(2);
+    for (let ms = 0; ms < waitMs && !request.isOver; ms += 2) await caller.sleep(2);
     return request;
   }
 
@@ -810,7 +814,7 @@ class LocksModel {
 
   /** A lease is seldom used in time by chance. Another client uses it, and in the end tries its first id. */
   async leaseAndUse(caller: Caller, name: string, options, uses): Promise<void> {
-    const { lease } = await this.#startLease(caller, [name], options);
+    const { lease } = await this.#startLease(caller, [name], options, 60);
     await caller.shield(async () => {
       for (const use of uses) await this.useLease(this.#witness, 0, use);
       await this.describe(this.#witness, name, {});
@@ -823,7 +827,7 @@ class LocksModel {
     const options = { ttlMs: 900, timeoutMs: 200, isRepeatable: true };
     const use = extendsLease ? "extend" : "release";
     await caller.shield(async () => {
-      const { lease } = await this.#startLease(this.#witness, names, options);
+      const { lease } = await this.#startLease(this.#witness, names, options, 200);
       if (lease === null) return;
       for (const forgery of ["revision", "secret", "names"]) await this.#leases[use](this.#witness, lease.id, forgery);
       await this.#leases.release(this.#witness, lease.id, "none");

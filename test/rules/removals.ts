@@ -8,6 +8,7 @@ import { FAULTY_MACHINES } from "./faults.ts";
 import { GUARANTEES } from "./guarantees.ts";
 import { IDEMPOTENCY } from "./idempotency.ts";
 import { IDLE_GROUPS } from "./idle-groups.ts";
+import { LEASES } from "./leases.ts";
 import type { Removal } from "./removal.ts";
 import { REJOIN } from "./rejoin.ts";
 import { ROWS } from "./rows.ts";
@@ -33,5 +34,6 @@ export const REMOVALS: readonly Removal[] = [
   ...BEHIND,
   ...THRIFT,
   ...APPENDS,
+  ...LEASES,
   ...GUARANTEES,
 ].sort((one, other) => (one.rule ?? 0) - (other.rule ?? 0));

@@ -10,8 +10,8 @@ const ONE_RUN = { faults: [], seeds: 1, nodes: 1, seconds: 1, settleSeconds: 0, 
 async function collectIds(seed: number): Promise<string[]> {
   const ids = new Set<string>();
   async function takeLease(q, { faults, number }) {
-    ids.add((await q.lock.lease("door", { ttlMs: 60_000, shared: true })).id);
-    if (number === 1) await faults.crash();
+    ids.add((await q.lock.lease(`door ${number}`, { ttlMs: 60_000, shared: true })).id);
+    if (number <= 2) await faults.crash();
   }
   const processes = { web: (life) => takeLease(connect("db.invalid:1"), life) };
   const { failure } = await simulate({ ...ONE_RUN, seed, clients: [takeLease], processes });

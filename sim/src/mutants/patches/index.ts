@@ -90,6 +90,7 @@ import { sessionReadBugs } from "./400-session-reads.ts";
 import { embeddedBugs } from "./410-embedded.ts";
 import { patientClaimBugs } from "./470-patient-claims.ts";
 import { groupedCallBugs } from "./490-grouped-calls.ts";
+import { leaseBugs } from "./500-leases.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { healthBugs } from "./320-health.ts";
 import { siteBugs } from "./140-sites.ts";
@@ -192,4 +193,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...embeddedBugs,
   ...patientClaimBugs,
   ...groupedCallBugs,
+  ...leaseBugs,
 ];
