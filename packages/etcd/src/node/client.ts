@@ -8,6 +8,12 @@ import { type MethodName, METHODS, type RequestName, type ResponseName } from ".
 import { grpcPathOf } from "./grpc.ts";
 import { decodeMessage, encodeFrame, FrameSplitter } from "./protobuf.ts";
 
+/**
+ * The largest window of HTTP/2. Unread responses use up the window of their connection, so with a small one, a watch that
+ * nobody reads would block all other calls. The window of each stream still bounds the memory.
+ */
+const CONNECTION_WINDOW_BYTES = 2 ** 31 - 1;
+
 export interface ClientStream<M extends MethodName, R extends MessageName = ResponseName<M>> {
   /** Throws `EtcdError` unless the call ends with success. */
   readonly responses: AsyncGenerator<Received<R>, void>;
@@ -28,6 +34,9 @@ export class EtcdClient {
   constructor(url: string, tls: NodeTls = {}, timeoutMs: number = 0) {
     this.#timeoutMs = timeoutMs;
     this.#session = connect(url, { ...tls, settings: { initialWindowSize: 4 << 20 } });
+    this.#session.once("connect", (session) => {
+      if (!session.destroyed) session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
+    });
     this.#session.on("error", (error: Error) => (this.#failure = error.message));
   }
 
