@@ -6,6 +6,7 @@ import * as quorate from "quorate";
 import { LOG_LIMITS, MemoryDisk, memoryNetwork, SNAPSHOT_DEFAULTS, WAL_DEFAULTS } from "quorate/log";
 import { createNodeClock } from "quorate/log/node";
 import { ENGINE_DEFAULTS } from "quorate/paxos";
+import { encodeLeaseId } from "../../packages/lock/src/client/lease-id.ts";
 
 export class Marked {
   readonly value: unknown;
@@ -25,6 +26,8 @@ export const optional = (value: unknown) => new Marked(value, true, false);
 export const fields = (value: object) => new Marked(value, false, true);
 /** An optional object with known fields. */
 export const options = (value: object = {}) => new Marked(value, true, true);
+
+const LEASE_ID = encodeLeaseId({ sequence: 1, secret: "0".repeat(32), locks: ["a"] });
 
 /** A text says why the function has no call. */
 export type Calls = Readonly<Record<string, readonly unknown[] | string>>;
@@ -258,6 +261,9 @@ export function handles(node, q): Readonly<Record<string, readonly [object, Call
         acquire: ["a", options()],
         tryAcquire: ["a", options()],
         withLock: ["a", run, options()],
+        lease: ["a", fields({ ttlMs: 1_000 })],
+        extend: [LEASE_ID, options()],
+        release: [LEASE_ID, options()],
         describe: ["a", options()],
         list: WAITS,
         validate: ["a", 1, options()],

@@ -361,7 +361,14 @@ export class RoomsModel {
     this.#watchers.stop(caller, isGentle);
   }
 
-  resumeWatching(caller: Caller): void {
+  /** If no watch has stopped, it begins and stops one, because few programs draw all three commands in order. */
+  async resumeWatching(caller: Caller): Promise<void> {
+    if (this.#watchers.stopped.length === 0) {
+      this.watchAll(caller, 0, "", 0);
+      await caller.sleep(100);
+      this.#watchers.stop(caller, false);
+      await caller.sleep(100);
+    }
     const copy = this.#watchers.stopped.shift();
     if (copy !== undefined) this.#watchers.watchAll(caller, copy, this.#kind.all(caller.client, copy.name), 0);
   }
