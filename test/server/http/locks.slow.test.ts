@@ -83,7 +83,7 @@ test("a busy lock names its holder, whether the caller waits briefly, longer, or
     const reply = await send(one, "acquire", { lock: "busy", ttlMs, ...wait });
     assert.equal(summarize(reply), "409 DEADLINE lock-busy");
     assert.match(reply.body.message, /^The lock busy is busy.* waitMs\.$/u);
-    if (!("waitMs" in wait)) assert.match(reply.body.message, /"127\.0\.0\.1" acquired it/u);
+    if (!("waitMs" in wait)) assert.match(reply.body.message, /"127\.0\.0\.1" acquired it .* s left/u);
   }
   await untilWaiting(q, "busy", 0);
 });

@@ -66,10 +66,15 @@ function chooseStatus(error: QuorateError): number | undefined {
 }
 
 function describeBusy({ detail }: QuorateError): string {
-  const { lock, busyLock = lock, holder, holderState, heldForMs } = detail;
+  const { lock, busyLock = lock, holder, holderState, heldForMs, leaseLeftMs } = detail;
   const advice = "Repeat the request later, or with a higher waitMs.";
   if (holder === undefined) return `The lock ${busyLock} is busy. ${advice}`;
   const who = holder === "" ? "Its holder" : JSON.stringify(holder);
-  const loss = holderState === "lost" ? " and has lost it, but its lock delay is still running" : "";
-  return `The lock ${busyLock} is busy: ${who} acquired it ${(Number(heldForMs) / 1_000).toFixed(1)} s ago${loss}. ${advice}`;
+  const lease = leaseLeftMs === undefined ? "" : `, as a lease with ${showSeconds(leaseLeftMs)} left`;
+  const rest = holderState === "lost" ? " and has lost it, but its lock delay is still running" : lease;
+  return `The lock ${busyLock} is busy: ${who} acquired it ${showSeconds(heldForMs!)} ago${rest}. ${advice}`;
+}
+
+function showSeconds(ms: number | string): string {
+  return `${(Number(ms) / 1_000).toFixed(1)} s`;
 }
