@@ -110,7 +110,9 @@ class LockElection implements Election {
       // Another cluster may give the same token to another leader.
       const cluster = lineageOf(this.#caller).replacements;
       const fingerprint =
-        leader === null ? "nobody" : `${cluster} ${leader.token} ${leader.valueRevision} ${leader.endsAtMs}`;
+        leader === null
+          ? "nobody"
+          : `${cluster} ${leader.session} ${leader.token} ${leader.valueRevision} ${leader.endsAtMs}`;
       if (fingerprint !== lastFingerprint) yield leader;
       lastFingerprint = fingerprint;
     }
