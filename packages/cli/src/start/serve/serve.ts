@@ -33,7 +33,6 @@ import { type ServeNotice, STOPPED_BY_PARENT_VARIABLE } from "./parent-channel.t
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
 import { parseSite } from "../../shared/site-options.ts";
 import { type SkippedSteps, skipStepOption } from "../../shared/skip-steps.ts";
-import { tuneV8UnderLoad } from "./tune-v8.ts";
 
 interface ServeOptions {
   readonly cluster: string;
@@ -243,7 +242,6 @@ async function serve(options: ServeOptions): Promise<void> {
   obeySignals(stop, (isCutOff) => node?.cutOff(isCutOff));
   if (options.machine.length > 0) surviveRejections(logEvent);
   await start();
-  if (!stopping) tuneV8UnderLoad();
 }
 
 /** Handles signals, and the messages of a parent process. */
