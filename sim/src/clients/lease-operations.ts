@@ -1,7 +1,7 @@
 /** The operations on leases (lock rules 7, 9 and 10). Clients share their ids and their requests. */
 import { decodeLeaseId, encodeLeaseId, type Lease, type LeaseOptions, type Want } from "@quorate/lock";
 import { LeaseBelief } from "../ghost/lease-belief.ts";
-import type { LockTurn } from "./lock-turn.ts";
+import type { LeaseRequest, LockTurn } from "./lock-turn.ts";
 
 const TTLS_MS = [100, 100, 200, 600];
 const PAUSE_MS_MAX = 60;
@@ -11,20 +11,6 @@ const GIVE_UP_MS_MAX = 100;
 const RECENT_COUNT = 3;
 /** Whoever has the id may rely on a lease, whatever happens to the client that took it. */
 const ANY_PROCESS = { isAlive: true, isStopped: false };
-
-/** The arguments of a call of `lease`. */
-export interface LeaseRequest {
-  readonly wants: readonly Want[];
-  readonly options: LeaseOptions;
-}
-
-/** What the lock clients of a run tell each other. */
-export interface SharedLeases {
-  /** By id, oldest first. */
-  readonly beliefs: Map<string, LeaseBelief>;
-  /** Those with a `requestId`, oldest first. */
-  readonly requests: LeaseRequest[];
-}
 
 /** Takes a lease and uses it. Half of the requests can be repeated, and some give up while they wait. */
 export async function leaseAndWork(

@@ -4,7 +4,7 @@ import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import type { LockOperation } from "../facts/operations.ts";
 import { createSecretSource } from "../world/seeded-secrets.ts";
 import { FencedResource } from "./fenced-resource.ts";
-import type { SharedLeases } from "./lease-operations.ts";
+import type { SharedLeases } from "./lock-turn.ts";
 import { LOCK_IMPLEMENTATIONS } from "./lock-operations.ts";
 import type { Program } from "./program.ts";
 

@@ -1,6 +1,7 @@
 import type { Lease } from "@quorate/lock";
 import { DRIFT_DEFAULT } from "@quorate/machine";
-import type { VirtualTime } from "../world/virtual-time.ts";
+
+type TrueTime = { readonly trueMs: number };
 
 /**
  * Until when anybody may rely on one lease, in true time. A lease outlives its process, so the belief does not end
@@ -16,9 +17,9 @@ export class LeaseBelief {
   untilMs = 0;
   /** Must be set before anybody sends a release with its id. */
   isReleased = false;
-  readonly #time: VirtualTime;
+  readonly #time: TrueTime;
 
-  constructor({ id, names, token }: Lease, time: VirtualTime) {
+  constructor({ id, names, token }: Lease, time: TrueTime) {
     this.id = id;
     this.names = names;
     this.token = token;
