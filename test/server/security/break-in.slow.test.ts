@@ -178,6 +178,8 @@ const toCounter = { ...DIRECT_ROUTE, machine: "counter", minRevision: 0 };
 /** By the tag of the frame, for programs that do without the client library. */
 const frames = {
   call: { ...toCounter, kind: "call", session: 0, number: 1, releasedTo: 0, command: bytes },
+  patientCall: { ...toCounter, kind: "call", session: 0, number: 1, releasedTo: 0, command: bytes, isPatient: true },
+  calls: [1, 2].map((number) => ({ ...toCounter, kind: "call", session: 0, number, releasedTo: 0, command: bytes })),
   read: { ...toCounter, kind: "read", level: "stale", query: bytes },
   watch: { ...toCounter, kind: "watch", request: bytes, windowBytes: 1024 },
   status: { kind: "status" },
@@ -206,8 +208,10 @@ test("each kind of request is tried, and none of the attempts has changed the ac
   await isDenied(withToken(removedToken).keyspaces());
   const ofConnection = ["hello", "more", "cancel", "ping", "route"];
   assert.deepEqual(Object.keys(ClientTag).sort(), [...ofConnection, ...Object.keys(frames)].sort());
-  for (const [tag, frame] of Object.entries(frames))
-    assert.equal((await sendRaw(url(), cluster.trustOnly, token, { ...frame, id: 1 })).code, "DENIED", tag);
+  for (const [tag, frame] of Object.entries(frames)) {
+    const sent = [frame].flat().map((each, index) => ({ ...each, id: index + 1 }));
+    assert.equal((await sendRaw(url(), cluster.trustOnly, token, ...sent)).code, "DENIED", tag);
+  }
   assert.equal(await admin.actor(wallets).at("ann").call(0), 0);
 });
 

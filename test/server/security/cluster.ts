@@ -50,13 +50,13 @@ export interface SecuredCluster {
 }
 
 /** Sends one frame to a node without the client library, and returns the answer to it. */
-export async function sendRaw(url: string, tls: string, token: string, frame: ClientFrame): Promise<ServerFrame> {
+export async function sendRaw(url: string, tls: string, token: string, ...sent: ClientFrame[]): Promise<ServerFrame> {
   const socket = new WebSocket(`${url}/client`, ["quorate.v1"], { ca: readFileSync(join(tls, "ca.crt")) });
   const answer = new Promise<ServerFrame>((resolve) => {
     socket.on("message", (message: Buffer) => {
       const frames = decodeServerFrames(message);
       // The first message is the server's hello.
-      if (frames.length === 0) socket.send(encodeClientFrames([frame]));
+      if (frames.length === 0) socket.send(encodeClientFrames(sent, true));
       for (const each of frames) if ("id" in each) resolve(each);
     });
   });
