@@ -102,7 +102,7 @@ test("an acquisition leaves nothing behind in the signals of its caller and of t
   await acquireBoth();
   assert.deepEqual(countListeners(), before);
   assert.equal(before[0], 0);
-  // Node 20 keeps a reference to each combined signal in its sources.
+  // Some runtimes keep a reference to each combined signal in its sources.
   assert.equal(any.mock.callCount(), 0);
 });
 
