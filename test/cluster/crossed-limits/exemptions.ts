@@ -52,5 +52,8 @@ export const EXEMPTIONS: Readonly<Record<string, string>> = {
   "distance between nodes": "The operator chooses it.",
   "unfinished WebSocket handshakes from one address": "Closes a socket before it can carry a call.",
   "time until the first HTTP request, including TLS": "Closes a socket before it can carry a call.",
-  "unanswered HTTP requests on a connection": "Applies to plain HTTP, which carries no sessions, locks or watches.",
+  "unanswered HTTP requests on a connection": "Applies to plain HTTP, whose callers have no sessions or watches.",
+  "requests that wait for [locks over HTTP](../guide/locks-over-http.md)":
+    "Needs a real port: test/server/http/locks.slow.test.ts.",
+  "other unanswered requests for locks over HTTP": "The same quota as for those that wait, with a count of its own.",
 };

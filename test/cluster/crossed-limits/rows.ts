@@ -331,6 +331,15 @@ export const ROWS: readonly Row[] = [
     proof: [/locks are in use/u],
   },
   {
+    limits: ["50,000 locks that [leases](../guide/leases.md) hold or wait for"],
+    knobs: { "locks.leasesMax": 2 },
+    async offend({ offender }) {
+      const { lock } = offender.client;
+      await Promise.all(["a", "b", "c"].map((name) => offender.attempt(lock.lease(name, { ttlMs: 60_000 }))));
+    },
+    proof: [/leases hold or wait for/u],
+  },
+  {
     limits: ["200,000 lock requests"],
     knobs: { "locks.claimsMax": 9 },
     offend: (scene) => hoard(scene, Array(6).fill("hoarded")),
