@@ -86,8 +86,10 @@ describe("the release, installed alone into an empty folder", () => {
 
   test("has its licence, no sources, and needs no build tool", () => {
     const files = readdirSync(join(folder, "node_modules/quorate")).filter((name) => !name.endsWith(".md"));
-    const folders = ["bench", "bin", "deploy", "dist", "docs", "examples"];
+    const folders = ["bench", "bin", "deploy", "dist", "docs", "examples", "node_modules"];
     assert.deepEqual(files.sort(), ["LICENSE", ...folders, "package.json", "packages", "sim", "template"]);
+    // The commands that have run so far have cached their compiled code.
+    assert.deepEqual(readdirSync(join(folder, "node_modules/quorate/node_modules")), [".cache"]);
     assert.deepEqual(readdirSync(join(folder, "node_modules/quorate/packages/log")).sort(), ["FORMAT.md", "README.md"]);
     for (const name of ["bench", "packages/kv", "packages/lock", "packages/paxos", "sim"])
       assert.deepEqual(readdirSync(join(folder, "node_modules/quorate", name)), ["README.md"], name);
