@@ -386,7 +386,7 @@ export class RoomsModel {
     await this.judgeAtRest(past);
     for (const judge of this.#judges) judge(past);
     // All copies catch up, also those that have rested since long ago.
-    while (this.#watchers.stopped.length > 0) this.resumeWatching(this.run.callers[0]!);
+    while (this.#watchers.stopped.length > 0) await this.resumeWatching(this.run.callers[0]!);
     await this.#watchers.end(past, this.expectFormat());
     this.sightings.judge(past);
     const jobs = [...past.jobs, ...this.#silentJobs].sort();
