@@ -1,6 +1,7 @@
 /** The operations on leases (lock rules 7, 9 and 10). Clients share their ids and their requests. */
 import { decodeLeaseId, encodeLeaseId, type Lease, type LeaseOptions, type Want } from "@quorate/lock";
 import { LeaseBelief } from "../ghost/lease-belief.ts";
+import { requestIdOf } from "../world/seeded-secrets.ts";
 import type { LeaseRequest, LockTurn } from "./lock-turn.ts";
 
 const TTLS_MS = [100, 100, 200, 600];
@@ -103,8 +104,4 @@ function rely({ world, client }: LockTurn, belief: LeaseBelief, lease: Lease, ca
   belief.add(lease, calledMs);
   if (world.world.areClocksWithinDrift) world.checks?.locks.deadlines.checkReliance(who, belief);
   if (belief.remainingMs() > 0) world.lockClaims.holderActs(belief);
-}
-
-function requestIdOf(number: number): string {
-  return `00000000-0000-4000-8000-${String(number).padStart(12, "0")}`;
 }

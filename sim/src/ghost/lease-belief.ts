@@ -13,7 +13,7 @@ export class LeaseBelief {
   readonly token: number;
   /** Its holder never learns of a revocation. */
   readonly revoked: boolean = false;
-  /** Ignores a release. */
+  /** The end of the longest promise so far, even if the lease has been released. */
   untilMs = 0;
   /** Must be set before anybody sends a release with its id. */
   isReleased = false;

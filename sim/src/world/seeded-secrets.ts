@@ -9,3 +9,8 @@ export function createSecretSource(seed: number, client: number): () => string {
     return words.map((word) => word.toString(16).padStart(8, "0")).join("");
   };
 }
+
+/** Returns the `requestId` with this number, which differs from all others of a run. */
+export function requestIdOf(number: number): string {
+  return `00000000-0000-4000-8000-${String(number).padStart(12, "0")}`;
+}

@@ -47,7 +47,7 @@ const WORK_IN_TRANSACT =
   "Remove it. So that the work under the lock takes effect once, do it within q.transact(run, { idempotencyKey, request })";
 const oneLeader: argument.ArgumentRule = (given) => (given === false ? "" : "absent, because only one client leads");
 
-/** The rules that also hold for leases over HTTP. */
+/** The rules that also hold for leases over HTTP and in the shell. */
 export const LEASE_RULES: Readonly<
   Record<"name" | "names" | "ttlMs" | "permits" | "delayMs" | "requestId", argument.ArgumentRule>
 > = { name, names, ttlMs, permits, delayMs, requestId };

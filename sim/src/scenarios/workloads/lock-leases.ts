@@ -4,6 +4,7 @@ import type { Lease, LeaseOptions } from "@quorate/lock";
 import type { CallOptions } from "@quorate/machine";
 import { eventually, PATIENT, type PromisedTime } from "../../facts/patience.ts";
 import { LeaseBelief } from "../../ghost/lease-belief.ts";
+import { requestIdOf } from "../../world/seeded-secrets.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
@@ -120,7 +121,7 @@ export class LockLeases {
     const wanted = sample(random, names, random.pick([1, 1, 2]));
     const terms = { ttlMs: random.pick(TTLS_MS), delayMs: random.pick([0, 50]), ifAvailable: random.below(4) === 0 };
     if (random.below(2) === 0) return [wanted, terms];
-    const requestId = `00000000-0000-4000-8000-${String(this.#requests.length).padStart(12, "0")}`;
+    const requestId = requestIdOf(this.#requests.length);
     this.#requests.push([wanted, { ...terms, requestId }]);
     return this.#requests.at(-1)!;
   }

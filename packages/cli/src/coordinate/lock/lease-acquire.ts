@@ -14,7 +14,7 @@ import { fstatSync, readSync, statSync, writeFileSync } from "node:fs";
 import { devNull } from "node:os";
 
 import { hasCode, QuorateError, showDuration } from "@quorate/base";
-import type { Lease, LeaseOptions, LockClient } from "@quorate/lock";
+import { type Lease, LEASE_RULES, type LeaseOptions, type LockClient } from "@quorate/lock";
 
 import { EXIT_LOCK_BUSY, Interruption } from "./exit-codes.ts";
 import { ID_VARIABLE, readSecret, reportFailure } from "./lease-use.ts";
@@ -79,7 +79,7 @@ async function termsOf(options: LeaseAcquireOptions): Promise<LeaseRequest["term
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
   const requestId = options.requestId === undefined ? crypto.randomUUID() : await readSecret(options.requestId);
-  if (!/^[\da-f]{8}(-?[\da-f]{4}){4}[\da-f]{8}$/iu.test(requestId)) {
+  if (LEASE_RULES.requestId(requestId) !== "") {
     const message =
       "--request-id is not a UUID. Draw a new random one for each attempt to do the work, as uuidgen does";
     throw new QuorateError("BAD_OPTION", "not-applied", message);
