@@ -110,7 +110,7 @@ async function buildForNode(): Promise<void> {
     ),
     inject: [join(root, "release/real-timers.ts")],
   });
-  // A saved run of the simulator names the code that made it (sim/src/report/origin.ts).
+  // A saved run of the simulator names the code that made it (sim/src/search/origin.ts).
   const digest = createHash("sha256");
   for (const { contents } of outputFiles) digest.update(contents);
   const codeDigest = digest.digest("hex").slice(0, 16);

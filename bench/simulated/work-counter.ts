@@ -2,7 +2,7 @@ import type { PeerMessage } from "@quorate/log";
 import { encodePeerMessage } from "@quorate/net/codec";
 import type { Output, Sender } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { IgnoringObserver } from "../../sim/src/facts/observer.ts";
+import { IgnoringObserver } from "../../sim/src/world/facts/observer.ts";
 import type { VirtualCluster } from "../../sim/src/world/virtual-cluster.ts";
 
 /** What a node has sent to or received from other nodes, and its steps. */

@@ -23,7 +23,7 @@
  * @packageDocumentation
  */
 
-export { simulate } from "./simulate.ts";
+export { simulate } from "./simulate/simulate.ts";
 export {
   type AimedFault,
   APPLICATION_FAULTS,
@@ -36,17 +36,17 @@ export {
   type ProcessOptions,
   type ProcessTools,
   type SimulationOptions,
-} from "./application/options.ts";
-export type { ClientTools, ScriptedFaults } from "./clients/client-tools.ts";
+} from "./simulate/options.ts";
+export type { ClientTools, ScriptedFaults } from "./simulate/client-tools.ts";
 export type { Arbitrary, Generated } from "./world/generate-value.ts";
-export { type Database, type DatabaseOptions, startPostgres, startRedis } from "./application/databases/start.ts";
+export { type Database, type DatabaseOptions, startPostgres, startRedis } from "./simulate/databases/start.ts";
 
 // Saved runs, and the types of their fields.
-export { readRepro } from "./report/read-repro.ts";
-export { type Failure, writeFailure } from "./report/write-failure.ts";
-export type { Repro } from "./report/repro.ts";
-export type { InvariantId } from "./facts/catalogue.ts";
-export type { Plan, PlantedBug, RunConfig } from "./facts/config.ts";
-export type { Fault, FaultKind } from "./facts/fault.ts";
-export type { LockOperation, StoreOperation } from "./facts/operations.ts";
-export type { Lane, Trace, TraceEvent, TraceKind } from "./report/trace/trace.ts";
+export { readRepro } from "./search/read-repro.ts";
+export { type Failure, writeFailure } from "./search/write-failure.ts";
+export type { Repro } from "./search/repro.ts";
+export type { InvariantId } from "./world/facts/catalogue.ts";
+export type { Plan, PlantedBug, RunConfig } from "./world/facts/config.ts";
+export type { Fault, FaultKind } from "./world/facts/fault.ts";
+export type { LockOperation, StoreOperation } from "./campaign/facts/operations.ts";
+export type { Lane, Trace, TraceEvent, TraceKind } from "./search/trace/trace.ts";

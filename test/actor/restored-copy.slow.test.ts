@@ -5,7 +5,7 @@ import { MemoryDisk } from "@quorate/log";
 import { actorsMachine, serveActors } from "@quorate/sdk";
 import { restoreFolders } from "@quorate/server/portable";
 import { announce, discover } from "../../packages/sdk/src/recipes/index.ts";
-import { openBackup, saveBackup } from "../../sim/src/clients/backup-file.ts";
+import { openBackup, saveBackup } from "../../sim/src/campaign/clients/backup-file.ts";
 import { createCluster } from "../cluster/virtual-cluster.ts";
 import { setUp } from "./setup.ts";
 

@@ -1,5 +1,5 @@
 import { actor, ACTORS_MACHINE, actorsMachine, serveActors } from "@quorate/sdk";
-import { WorkerNetwork } from "../../sim/src/scenarios/workloads/worker-network.ts";
+import { WorkerNetwork } from "../../sim/src/campaign/scenarios/workloads/worker-network.ts";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 
 export const SESSION_MS = 2000;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { refuse } from "@quorate/machine";
 import { actor, serveActors } from "@quorate/sdk";
-import { PROMPT } from "../../sim/src/scenarios/workloads/worker-network.ts";
+import { PROMPT } from "../../sim/src/campaign/scenarios/workloads/worker-network.ts";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 import { COUNTER, SESSION_MS, setUp } from "./setup.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { LIMIT_TABLE, type LimitPart } from "@quorate/base";
 import { nodeLimits } from "../../packages/server/src/node-limits.ts";
-import { combineObservers } from "../../sim/src/facts/observer.ts";
+import { combineObservers } from "../../sim/src/world/facts/observer.ts";
 import { type NodeOptions, startCluster } from "./virtual-cluster.ts";
 
 type Limits = Readonly<Record<string, number>>;

@@ -2,7 +2,7 @@
 import { raiseRevisions } from "@quorate/cluster";
 import { MemoryDisk } from "@quorate/log";
 import { restoreFolders } from "@quorate/server/portable";
-import { openBackup, saveBackup } from "../../sim/src/clients/backup-file.ts";
+import { openBackup, saveBackup } from "../../sim/src/campaign/clients/backup-file.ts";
 import type { NodeOptions, VirtualCluster } from "./virtual-cluster.ts";
 
 const LIMIT = { timeoutMs: 20_000 };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryDisk } from "@quorate/log";
 import { restoreFolders } from "@quorate/server/portable";
-import { openBackup, saveBackup } from "../../sim/src/clients/backup-file.ts";
+import { openBackup, saveBackup } from "../../sim/src/campaign/clients/backup-file.ts";
 import { startCluster } from "./virtual-cluster.ts";
 
 /** `save` makes a backup. It returns a function that puts the backup in the place of the cluster. */

@@ -143,13 +143,13 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/server/find-esbuild",
     ],
     libraries: {
-      acorn: "application/",
+      acorn: "simulate/",
       "fast-check": "",
       "pure-rand": "world/generate-value.ts",
-      esbuild: "mutants/",
-      "oxc-parser": "mutants/",
+      esbuild: "campaign/mutants/",
+      "oxc-parser": "campaign/mutants/",
     },
-    nodePlaces: ["cli.ts", "cli/", "node/", "report/", "application/", "mutants/", "campaign/"],
+    nodePlaces: ["search/", "simulate/", "campaign/"],
   },
   io: {
     folder: "packages/io",
@@ -313,19 +313,6 @@ function above(base: readonly string[], arrows: Record<string, readonly string[]
   return Object.fromEntries(Object.entries(arrows).map(([folder, lower]) => [folder, [...base, ...lower]]));
 }
 
-const APPLICATION_LAYERS = [
-  "files",
-  "platform",
-  "modules",
-  "story",
-  "faults",
-  "tcp",
-  "databases",
-  "clients",
-  "processes",
-  "run",
-  "search",
-];
 const CLIENT_LAYERS = ["retry", "connections", "routing", "requests", "sessions", "watches", "groups"];
 
 /**
@@ -372,13 +359,6 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
     ...above([""], { commands: ["versions", "old-logs"], versions: ["commands"], "old-logs": ["commands"] }),
     ...above(["", "commands", "versions", "old-logs"], layers("file", "transactions", "migrations", "adapters")),
   },
-  // The folders form layers. Each may import only those above it in this list.
-  sim: layers(
-    ...["facts", "ghost", "invariants", "world", "model", "clients", "faults", "scenarios"],
-    ...["run", "shrink", "report", "application"],
-    ...APPLICATION_LAYERS.map((folder) => `application/${folder}`),
-    ...["campaign", "mutants", ""],
-  ),
 };
 
 /**

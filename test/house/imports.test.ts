@@ -186,7 +186,7 @@ const allowed: readonly (readonly [room: string, file: string, specifier: string
   ["net", "handshake.ts", "./codec/tags.ts"],
   ["net", "node/socket.ts", "ws"],
   ["sim", "world/network.ts", "@quorate/net/codec"],
-  ["sim", "report/repro.ts", "node:fs"],
+  ["sim", "search/repro.ts", "node:fs"],
   ["server", "create-node.ts", "@quorate/log/node"],
 ];
 for (const [room, file, specifier] of allowed) {

@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { Done } from "../../packages/log/src/disk/disk.ts";
 import type { DiskOperation } from "../../packages/log/src/disk/disk-fault.ts";
-import { keyedFraction, Purpose } from "../../sim/src/facts/keyed-random.ts";
+import { keyedFraction, Purpose } from "../../sim/src/world/facts/keyed-random.ts";
 
 /** A slow operation of a disk takes up to this many turns. Each doubling is equally likely. */
 const SLOW_TURNS_MAX = 256;

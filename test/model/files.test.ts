@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { keyTarget, roomTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { keyTarget, roomTarget } from "../../sim/src/campaign/scenarios/workloads/workload.ts";
 import { AtRest, type RotEverywhere } from "./files/at-rest.ts";
 import { COMMANDS } from "./files/commands.ts";
 import { Copies } from "./files/copies.ts";

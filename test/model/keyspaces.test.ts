@@ -3,7 +3,7 @@ import { RangeOperator } from "@quorate/cluster";
 import { compare, type Keyspace, operation } from "@quorate/kv";
 import { KEYSPACE_MACHINE, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import * as fc from "fast-check";
-import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { keyTarget } from "../../sim/src/campaign/scenarios/workloads/workload.ts";
 import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

@@ -1,8 +1,8 @@
 import { entryKey } from "@quorate/kv";
 import * as fc from "fast-check";
 import { logWaitsOut } from "../../packages/sdk/src/logs/failures.ts";
-import { CheckedLog, LOG_EVENTS } from "../../sim/src/scenarios/workloads/checked-log.ts";
-import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { CheckedLog, LOG_EVENTS } from "../../sim/src/campaign/scenarios/workloads/checked-log.ts";
+import { keyTarget } from "../../sim/src/campaign/scenarios/workloads/workload.ts";
 import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import _ from "lodash";
 import { appMachine, codeMachine, room } from "@quorate/app";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
-import { loadModule } from "../../sim/src/application/run/deploys.ts";
+import { loadModule } from "../../sim/src/simulate/run/deploys.ts";
 import { simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

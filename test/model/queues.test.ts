@@ -3,7 +3,7 @@ import { APP_MACHINE, appMachine, codeMachine, inProcessRunners, loadApp } from 
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import { operation } from "@quorate/kv";
 import { deleteJob, ENDINGS_KEYSPACE, JobKeys, listJobs, listQueues, QUEUES_PREFIX, retryJob } from "@quorate/sdk";
-import { keyTarget, roomTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { keyTarget, roomTarget } from "../../sim/src/campaign/scenarios/workloads/workload.ts";
 import { collect } from "../cluster/app/app-cluster.ts";
 import { Caller, type Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

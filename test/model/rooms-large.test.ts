@@ -4,7 +4,7 @@ import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import { routingKeyOfRoom } from "@quorate/ranges";
 import * as fc from "fast-check";
-import { loadModule } from "../../sim/src/application/run/deploys.ts";
+import { loadModule } from "../../sim/src/simulate/run/deploys.ts";
 import { simulatedRunners } from "../../sim/src/world/runners.ts";
 import type { Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

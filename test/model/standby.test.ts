@@ -8,10 +8,10 @@
  */
 import assert from "node:assert/strict";
 import { detachedCodec } from "../../packages/cluster/src/standby/messages.ts";
-import { Random } from "../../sim/src/scenarios/random.ts";
-import { unlessBug } from "../../sim/src/scenarios/standby/ghost.ts";
-import { counter } from "../../sim/src/scenarios/standby/ledger.ts";
-import { TwoSites } from "../../sim/src/scenarios/standby/two-sites.ts";
+import { Random } from "../../sim/src/world/facts/random.ts";
+import { unlessBug } from "../../sim/src/campaign/scenarios/standby/ghost.ts";
+import { counter } from "../../sim/src/campaign/scenarios/standby/ledger.ts";
+import { TwoSites } from "../../sim/src/campaign/scenarios/standby/two-sites.ts";
 import type { VirtualNode, VirtualWorld } from "../cluster/virtual-cluster.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { keyTarget } from "../../sim/src/campaign/scenarios/workloads/workload.ts";
 import type { Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { racesAtWrites } from "./races/amid.ts";

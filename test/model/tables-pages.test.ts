@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { keyTarget } from "../../sim/src/campaign/scenarios/workloads/workload.ts";
 import { whileCutOff } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";

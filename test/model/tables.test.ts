@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { encodeCbor } from "@quorate/base";
 import { decodeLayout, LAYOUT_KEY, recordKeyOf } from "@quorate/kv";
-import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { keyTarget } from "../../sim/src/campaign/scenarios/workloads/workload.ts";
 import { History } from "./harness/history.ts";
 import { interleave, interleaveFrom } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";

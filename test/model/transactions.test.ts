@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { compare, operation } from "@quorate/kv";
-import { keyTarget, roomTarget } from "../../sim/src/scenarios/workloads/workload.ts";
+import { keyTarget, roomTarget } from "../../sim/src/campaign/scenarios/workloads/workload.ts";
 import { History } from "./harness/history.ts";
 import { interleave } from "./harness/rivals.ts";
 import type { Caller, Run } from "./harness/run.ts";

@@ -1,14 +1,14 @@
 import type { StoredRecord } from "@quorate/log";
 import type { Composite } from "@quorate/machine";
 import { type DurableState, NO_BYTES } from "@quorate/paxos";
-import { type InvariantId, INVARIANTS } from "../../sim/src/facts/catalogue.ts";
-import { Coverage } from "../../sim/src/facts/coverage.ts";
-import { type ObservedRun, type Observer, combineObservers } from "../../sim/src/facts/observer.ts";
-import type { DiskReader, LogPart, RecordOnDisk, SnapshotOnDisk } from "../../sim/src/ghost/disk-reader.ts";
-import { Ghost } from "../../sim/src/ghost/ghost.ts";
-import { Checker } from "../../sim/src/invariants/checker.ts";
-import { consensusCheckers } from "../../sim/src/invariants/consensus.ts";
-import { LivenessChecker } from "../../sim/src/invariants/liveness.ts";
+import { type InvariantId, INVARIANTS } from "../../sim/src/world/facts/catalogue.ts";
+import { Coverage } from "../../sim/src/world/facts/coverage.ts";
+import { type ObservedRun, type Observer, combineObservers } from "../../sim/src/world/facts/observer.ts";
+import type { DiskReader, LogPart, RecordOnDisk, SnapshotOnDisk } from "../../sim/src/world/state/disk-reader.ts";
+import { Ghost } from "../../sim/src/campaign/ghost/ghost.ts";
+import { Checker } from "../../sim/src/campaign/invariants/checker.ts";
+import { consensusCheckers } from "../../sim/src/campaign/invariants/consensus.ts";
+import { LivenessChecker } from "../../sim/src/campaign/invariants/liveness.ts";
 import { recordsOf } from "./disk.ts";
 import type { MachineState } from "./lab-node.ts";
 

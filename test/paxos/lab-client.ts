@@ -1,6 +1,6 @@
 import { type Entry, NO_BYTES, type Output } from "@quorate/paxos";
-import type { Observer } from "../../sim/src/facts/observer.ts";
-import { commandsOf } from "../../sim/src/ghost/value.ts";
+import type { Observer } from "../../sim/src/world/facts/observer.ts";
+import { commandsOf } from "../../sim/src/world/state/value.ts";
 import { batchOf, commandOf } from "./batches.ts";
 import { GROUP } from "./judge.ts";
 import type { LabNode } from "./lab-node.ts";

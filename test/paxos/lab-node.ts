@@ -18,7 +18,7 @@ import {
   type Output,
   type Sender,
 } from "@quorate/paxos";
-import { valueIdentity } from "../../sim/src/ghost/value-identity.ts";
+import { valueIdentity } from "../../sim/src/world/state/value-identity.ts";
 import { configOf, incarnationOf } from "./nodes.ts";
 
 /** The state of a node's state machine: a summary of all batches that took effect. */

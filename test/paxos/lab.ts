@@ -12,7 +12,7 @@ import {
   type Output,
   type ProposeResult,
 } from "@quorate/paxos";
-import type { Observer } from "../../sim/src/facts/observer.ts";
+import type { Observer } from "../../sim/src/world/facts/observer.ts";
 import { probePromise } from "../../sim/src/world/probe-promise.ts";
 import { textsOf } from "./batches.ts";
 import { afterLeaving, damaged, keep, recovered, trimmed, voteFor, withoutPromise } from "./disk.ts";

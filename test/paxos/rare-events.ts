@@ -1,5 +1,5 @@
 import { type Entry, type Output, type PromiseMessage, SLOT_MAX } from "@quorate/paxos";
-import { IgnoringObserver } from "../../sim/src/facts/observer.ts";
+import { IgnoringObserver } from "../../sim/src/world/facts/observer.ts";
 
 type Sent = Parameters<IgnoringObserver["messageSent"]>[3];
 

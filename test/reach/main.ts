@@ -38,7 +38,7 @@ globalThis.ran = new Uint8Array(${functions.length});
   else process.send = (message) => (save(), send(message));
 }`;
 await build({
-  entryPoints: [join(ROOT, "sim/src/cli.ts")],
+  entryPoints: [join(ROOT, "sim/src/campaign/cli.ts")],
   outfile: program,
   bundle: true,
   format: "esm",

@@ -17,7 +17,7 @@ const LONG_FILES = [
   /^quorate\/deploys\./u,
   /^compat\/(?:upgrade-|last-manual)/u,
   /^(?:release|crash)\/.*\.slow\./u,
-  /^sim\/(?:simulate|next-release|\w+\/(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.(?:slow|release)\./u,
+  /^sim\/(?:simulate|next-release|(?:\w+\/)+(?:each-kind|hunt|own-machine|run|scenario|shares|shrink|calls))\.(?:slow|release)\./u,
   /^sim\/user-bugs\//u,
   /^docs\/(?:simulate|site|standby)\./u,
   /^compat\/manuals\./u,

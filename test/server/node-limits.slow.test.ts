@@ -9,7 +9,7 @@ import { test, type TestContext } from "node:test";
 import { LIMIT_TABLE } from "@quorate/base";
 import { createNode, freePorts, type NodeEvent, type NodeOptions } from "quorate";
 import { NODE_LIMITS, nodeLimits } from "../../packages/server/src/node-limits.ts";
-import { ALL_LOW_VALUES } from "../../sim/src/facts/low-limits.ts";
+import { ALL_LOW_VALUES } from "../../sim/src/world/facts/low-limits.ts";
 import { readMembers } from "../declared-members.ts";
 import { BIN, finished, quorate } from "../quorate/command.ts";
 import { ROOT } from "../runner/find.ts";

@@ -11,7 +11,7 @@ export async function simulatorCommand(): Promise<string[]> {
   if (program === undefined) {
     const folder = mkdtempSync(join(ROOT, ".tests-"));
     process.on("exit", () => rmSync(folder, { recursive: true }));
-    program = bundle(folder, "../sim/src/cli.ts");
+    program = bundle(folder, "../sim/src/campaign/cli.ts");
   }
   return [...V8_FLAGS, await program];
 }

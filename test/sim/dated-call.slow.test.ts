@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errorWithReason } from "@quorate/base";
-import { attemptDated } from "../../sim/src/scenarios/workloads/dated-call.ts";
+import { attemptDated } from "../../sim/src/campaign/scenarios/workloads/dated-call.ts";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 
 test("a missing date is excused only while the clocks disagree, and shortly after", async (t) => {

@@ -9,7 +9,7 @@ export class Knob {
   readonly #name: string;
   readonly #normal: number;
 
-  /** @param name - as in `sim/src/facts/low-limits.ts`, or in the `limits` of a model test. */
+  /** @param name - as in `sim/src/world/facts/low-limits.ts`, or in the `limits` of a model test. */
   constructor(name: string, normal: number) {
     this.#name = name;
     this.#normal = normal;

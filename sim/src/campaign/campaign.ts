@@ -1,13 +1,13 @@
 import type { Verdict } from "@quorate/check";
-import { Coverage, MODELS, nameWork } from "../facts/coverage.ts";
+import { Coverage, MODELS, nameWork } from "../world/facts/coverage.ts";
 import { keepFaults, scheduleOf } from "../faults/schedule.ts";
-import type { Violation } from "../facts/catalogue.ts";
-import type { ShrinkBudget } from "../shrink/attempts.ts";
-import { type RecordedFailure, recordFailure } from "../report/record-failure.ts";
-import type { FailingCase } from "../shrink/shrink.ts";
-import type { Plan } from "../facts/config.ts";
-import { runOnce } from "../run/run.ts";
-import { caseOf, namedPlanOf, planOf } from "../scenarios/draw.ts";
+import type { Violation } from "../world/facts/catalogue.ts";
+import type { ShrinkBudget } from "./shrink/attempts.ts";
+import { type RecordedFailure, recordFailure } from "./report/record-failure.ts";
+import type { FailingCase } from "./shrink/shrink.ts";
+import type { Plan } from "../world/facts/config.ts";
+import { runOnce } from "./run/run.ts";
+import { caseOf, namedPlanOf, planOf } from "./scenarios/draw.ts";
 import { type Course, Steering } from "./steering.ts";
 import { findMissed, type JudgedOptions } from "./work.ts";
 

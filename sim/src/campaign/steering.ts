@@ -1,8 +1,8 @@
-import type { ConfigOptions, RunConfig } from "../facts/config.ts";
-import { MOMENT_PREFIX } from "../facts/coverage.ts";
-import { keyedBits, Purpose } from "../facts/keyed-random.ts";
-import { aimOf, AIMS, MOMENTS, withAim } from "../faults/aims.ts";
-import { configOf } from "../faults/swarm.ts";
+import type { ConfigOptions, RunConfig } from "../world/facts/config.ts";
+import { MOMENT_PREFIX } from "../world/facts/coverage.ts";
+import { keyedBits, Purpose } from "../world/facts/keyed-random.ts";
+import { aimOf, AIMS, MOMENTS, withAim } from "./faults/aims.ts";
+import { configOf } from "./faults/swarm.ts";
 
 /** A run is steered by those at least this far before it, so that parallel jobs seldom wait for each other. */
 export const STEERING_LAG: number = 16;

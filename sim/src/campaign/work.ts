@@ -1,11 +1,11 @@
 /** Judges by the counts of a campaign whether its runs have done enough work, and have reached the rare conditions. */
 import { showTable } from "@quorate/base";
-import type { ConfigOptions } from "../facts/config.ts";
-import { COVERAGE_EVENTS, MODELS, MOMENT_PREFIX, nameWork, type Work, WORK } from "../facts/coverage.ts";
-import { RARE_MOMENTS, STEPS } from "../facts/steps.ts";
-import { MOMENTS } from "../faults/aims.ts";
-import { SCENARIOS } from "../scenarios/index.ts";
-import { WORKLOADS } from "../scenarios/workloads/index.ts";
+import type { ConfigOptions } from "../world/facts/config.ts";
+import { COVERAGE_EVENTS, MODELS, MOMENT_PREFIX, nameWork, type Work, WORK } from "../world/facts/coverage.ts";
+import { RARE_MOMENTS, STEPS } from "../world/facts/steps.ts";
+import { MOMENTS } from "./faults/aims.ts";
+import { SCENARIOS } from "./scenarios/index.ts";
+import { WORKLOADS } from "./scenarios/workloads/index.ts";
 
 type Counts = Readonly<Record<string, number>>;
 

@@ -1,4 +1,4 @@
-import type { Fault } from "../facts/fault.ts";
+import type { Fault } from "../world/facts/fault.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { ClientMachine } from "../world/virtual-world.ts";
 import { isLogWrite, starveProcess, pauseProcess } from "./crash.ts";

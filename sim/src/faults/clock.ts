@@ -1,4 +1,4 @@
-import { showTimeSpan } from "../facts/show-time-span.ts";
+import { showTimeSpan } from "../world/facts/show-time-span.ts";
 import { type FaultDefinition, describeDuration, DO_NOTHING, MISSED } from "./strike.ts";
 
 /** A wall clock jumps by up to half of this time, forward or back. */

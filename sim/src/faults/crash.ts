@@ -2,7 +2,7 @@ import type { DiskOperation } from "@quorate/log";
 import type { ClientMachine } from "../world/virtual-world.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
-import type { Fault } from "../facts/fault.ts";
+import type { Fault } from "../world/facts/fault.ts";
 import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, type Undo } from "./strike.ts";
 
 const LOG_FOLDER = "wal/";

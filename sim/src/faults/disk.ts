@@ -1,8 +1,8 @@
-import type { RunConfig } from "../facts/config.ts";
-import type { Fault } from "../facts/fault.ts";
-import { keyedBits, Purpose } from "../facts/keyed-random.ts";
+import type { RunConfig } from "../world/facts/config.ts";
+import type { Fault } from "../world/facts/fault.ts";
+import { keyedBits, Purpose } from "../world/facts/keyed-random.ts";
 import type { SpaceShortage } from "../world/faulty-disk.ts";
-import { REPAIR_AFTER_MS } from "../model/placement.ts";
+import { REPAIR_AFTER_MS } from "../campaign/model/placement.ts";
 import { cutOffOnceOpened } from "./newcomer.ts";
 import {
   type FaultDefinition,

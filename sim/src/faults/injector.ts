@@ -1,6 +1,6 @@
 /** Carries out a schedule of faults. */
-import type { RunConfig } from "../facts/config.ts";
-import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
+import type { RunConfig } from "../world/facts/config.ts";
+import { type Fault, type FaultKind, hitsLeader } from "../world/facts/fault.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";

@@ -1,8 +1,8 @@
-import { keyedBits, Purpose } from "../facts/keyed-random.ts";
+import { keyedBits, Purpose } from "../world/facts/keyed-random.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
-import type { Fault } from "../facts/fault.ts";
+import type { Fault } from "../world/facts/fault.ts";
 import { breakConnections } from "./client.ts";
 import { scripted } from "./script.ts";
 import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, cutLinks, once, type Undo } from "./strike.ts";

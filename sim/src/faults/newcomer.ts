@@ -1,5 +1,5 @@
 /** Faults for a node whose first message of a keyed group is also its last one. */
-import { MAIN_GROUP } from "../model/machines-under-test.ts";
+import { MAIN_GROUP } from "../campaign/model/machines-under-test.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import { DO_NOTHING, cutLinks, type ModelFault, once, type Undo } from "./strike.ts";

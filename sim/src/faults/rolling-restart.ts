@@ -1,7 +1,7 @@
-import type { RunConfig } from "../facts/config.ts";
-import type { Fault } from "../facts/fault.ts";
-import { keyedBits, Purpose } from "../facts/keyed-random.ts";
-import type { NodeSettings } from "../model/node-limits.ts";
+import type { RunConfig } from "../world/facts/config.ts";
+import type { Fault } from "../world/facts/fault.ts";
+import { keyedBits, Purpose } from "../world/facts/keyed-random.ts";
+import type { NodeSettings } from "../campaign/model/node-limits.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import { describeDuration, type FaultDefinition, type ModelFault, type Undo } from "./strike.ts";

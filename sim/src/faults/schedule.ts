@@ -1,4 +1,4 @@
-import { type Fault, type FaultKind, FAULT_NODE_MAX } from "../facts/fault.ts";
+import { type Fault, type FaultKind, FAULT_NODE_MAX } from "../world/facts/fault.ts";
 import * as fc from "fast-check";
 import { generateValue } from "../world/generate-value.ts";
 

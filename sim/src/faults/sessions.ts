@@ -2,7 +2,7 @@
 import { QuorateError } from "@quorate/base";
 import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { Fault } from "../facts/fault.ts";
+import type { Fault } from "../world/facts/fault.ts";
 import { answerUnknown, type Arrival, type Command } from "../world/step-traps.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import { ARMED_MS, nameNext } from "./steps.ts";

@@ -1,5 +1,5 @@
 /** Faults that act on the next commands of one step of a protocol, or on those of any step. */
-import type { Fault } from "../facts/fault.ts";
+import type { Fault } from "../world/facts/fault.ts";
 import { TOO_LATE_MS } from "../world/step-traps.ts";
 import type { FaultDefinition } from "./strike.ts";
 

@@ -1,14 +1,14 @@
-import { showTimeSpan } from "../facts/show-time-span.ts";
-import type { ModelCluster } from "../model/model-cluster.ts";
-import type { ModelGroup } from "../model/model-group.ts";
-import type { SimulatedClient } from "../model/simulated-client.ts";
+import { showTimeSpan } from "../world/facts/show-time-span.ts";
+import type { ModelCluster } from "../campaign/model/model-cluster.ts";
+import type { ModelGroup } from "../campaign/model/model-group.ts";
+import type { SimulatedClient } from "../campaign/model/simulated-client.ts";
 import type { ClientMachine } from "../world/virtual-world.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
-import type { CoverageEvent } from "../facts/coverage.ts";
-import type { RunConfig } from "../facts/config.ts";
-import type { Fault } from "../facts/fault.ts";
+import type { CoverageEvent } from "../world/facts/coverage.ts";
+import type { RunConfig } from "../world/facts/config.ts";
+import type { Fault } from "../world/facts/fault.ts";
 
 /** Ends the effect of a fault. */
 export type Undo = () => void;

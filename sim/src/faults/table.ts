@@ -4,19 +4,19 @@ import * as client from "./client.ts";
 import * as clock from "./clock.ts";
 import * as crash from "./crash.ts";
 import * as disk from "./disk.ts";
-import * as greedy from "./greedy.ts";
+import * as greedy from "../campaign/faults/greedy.ts";
 import * as leader from "./leader.ts";
 import * as link from "./link.ts";
-import * as machine from "./machine.ts";
-import * as members from "./members.ts";
-import * as moment from "./moment.ts";
+import * as machine from "../campaign/faults/machine.ts";
+import * as members from "../campaign/faults/members.ts";
+import * as moment from "../campaign/faults/moment.ts";
 import { newcomerRemoved } from "./newcomer.ts";
 import * as partition from "./partition.ts";
 import * as restart from "./rolling-restart.ts";
 import * as rows from "./rows.ts";
 import * as sessions from "./sessions.ts";
 import * as steps from "./steps.ts";
-import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
+import { type Fault, type FaultKind, hitsLeader } from "../world/facts/fault.ts";
 import { type InvolvedNodes, MISSED, type ModelFault, type TargetNames } from "./strike.ts";
 
 /** The definition of each kind of fault. Those of `FAULT_FAMILIES` need only `FaultTargets`. */

@@ -1,8 +1,8 @@
-import { diskKeyOf } from "../facts/disk-key.ts";
+import { diskKeyOf } from "./facts/disk-key.ts";
 import type { PeerMessage } from "@quorate/log";
 import { decodeMembers, type Members, type Output, quorumOf, sameMembers, type Sender } from "@quorate/paxos";
-import type { Coverage } from "../facts/coverage.ts";
-import { type ObservedRun, IgnoringObserver } from "../facts/observer.ts";
+import type { Coverage } from "./facts/coverage.ts";
+import { type ObservedRun, IgnoringObserver } from "./facts/observer.ts";
 
 /**
  * Once a node has known for this long that an entry is chosen, the simulator assumes that the node

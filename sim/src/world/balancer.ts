@@ -6,7 +6,7 @@
  * of that link apply.
  */
 import type { Replica } from "@quorate/log";
-import { keyedBits, Purpose } from "../facts/keyed-random.ts";
+import { keyedBits, Purpose } from "./facts/keyed-random.ts";
 import type { SimulatedNetwork } from "./network.ts";
 import type { Process } from "./process.ts";
 import type { End } from "./traffic.ts";

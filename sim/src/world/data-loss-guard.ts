@@ -1,4 +1,4 @@
-import { diskKeyOf } from "../facts/disk-key.ts";
+import { diskKeyOf } from "./facts/disk-key.ts";
 import { type ActiveMemberships, areBothQuorums } from "./active-memberships.ts";
 import type { Members } from "@quorate/paxos";
 

@@ -1,8 +1,8 @@
 import type { FoundRecord, MemoryDisk, StoredRecord } from "@quorate/log";
 import { type Members, quorumOf } from "@quorate/paxos";
-import { DiskFacts } from "../ghost/disk-facts.ts";
-import { SegmentReader } from "../ghost/disk-reader.ts";
-import { Values } from "../ghost/value.ts";
+import { DiskFacts } from "./state/disk-facts.ts";
+import { SegmentReader } from "./state/disk-reader.ts";
+import { Values } from "./state/value.ts";
 import type { ActiveMemberships } from "./active-memberships.ts";
 
 /** A copy of a machine's disk, which a fault may put back later. */

@@ -1,8 +1,8 @@
 import { BLOCK_BYTES, type DiskOperation, MemoryDisk, SECTOR_BYTES } from "@quorate/log";
-import { keyedBits, keyedFraction, Purpose, hashText } from "../facts/keyed-random.ts";
-import type { Observer } from "../facts/observer.ts";
-import type { Coverage } from "../facts/coverage.ts";
-import { isCheckerReading } from "../ghost/live-image.ts";
+import { keyedBits, keyedFraction, Purpose, hashText } from "./facts/keyed-random.ts";
+import type { Observer } from "./facts/observer.ts";
+import type { Coverage } from "./facts/coverage.ts";
+import { isCheckerReading } from "./state/live-image.ts";
 import { DiskDamage, type Place } from "./disk-damage.ts";
 import type { Process } from "./process.ts";
 import type { RollingHash } from "./rolling-hash.ts";

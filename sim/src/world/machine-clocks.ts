@@ -1,4 +1,4 @@
-import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
+import { keyedFraction, Purpose } from "./facts/keyed-random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** The reading of all wall clocks at the start of a run. */

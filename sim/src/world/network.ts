@@ -1,5 +1,5 @@
-import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
-import type { Observer } from "../facts/observer.ts";
+import { keyedBits, keyedFraction, Purpose } from "./facts/keyed-random.ts";
+import type { Observer } from "./facts/observer.ts";
 import type { RollingHash } from "./rolling-hash.ts";
 import type { Direction } from "./socket-pair.ts";
 import { Stream, type StreamConditions } from "./stream.ts";

@@ -11,7 +11,7 @@ import {
 } from "@quorate/log";
 import type { NetLimits } from "@quorate/net";
 import { ENGINE_DEFAULTS, type EngineLimits } from "@quorate/paxos";
-import { limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
+import { limitsOfPart, type LowLimits } from "./facts/low-limits.ts";
 import type { ListeningSide } from "./socket-pair.ts";
 
 type AssembleNodeOptions = Parameters<typeof assembleNode>[0];

@@ -2,10 +2,10 @@ import type { Clock } from "@quorate/base";
 import type { Replica, ReplicaOptions } from "@quorate/log";
 import type { RowTable } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
-import { OMITTED_PERCENT } from "../facts/data-limits.ts";
-import { keyedBits, Purpose } from "../facts/keyed-random.ts";
-import { isStep, nameCommand } from "../facts/steps.ts";
-import { ObservedComposite } from "../ghost/observed-composite.ts";
+import { OMITTED_PERCENT } from "./facts/data-limits.ts";
+import { keyedBits, Purpose } from "./facts/keyed-random.ts";
+import { isStep, nameCommand } from "./facts/steps.ts";
+import { ObservedComposite } from "./state/observed-composite.ts";
 import { ObservedReplica } from "./observed-replica.ts";
 import type { NodeView } from "./surroundings.ts";
 

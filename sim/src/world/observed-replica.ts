@@ -2,7 +2,7 @@ import type { RequestId } from "@quorate/base";
 import type { ReplicaObserver, SnapshotHead } from "@quorate/log";
 import type { Composite, Settlement } from "@quorate/machine";
 import type { DurableState, Engine, Entry, Member, Output } from "@quorate/paxos";
-import type { Observer } from "../facts/observer.ts";
+import type { Observer } from "./facts/observer.ts";
 import { probePromise } from "./probe-promise.ts";
 
 /** Passes the events of one process's replica on to the observers of the run. */

@@ -1,5 +1,5 @@
 import type { Verdict } from "@quorate/check";
-import type { Violation } from "../facts/catalogue.ts";
+import type { Violation } from "./facts/catalogue.ts";
 import type { VirtualWorld } from "./virtual-world.ts";
 
 /** The result of one run. */

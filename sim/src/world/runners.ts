@@ -1,7 +1,7 @@
 /** The twin of a runner. It does the same work in virtual time, on the clock of its node, and so dies with that process. */
 import { type LoadCode, type Place, type RunnerEnd, type RunnerLimits, runTasks, type StartRunner } from "@quorate/app";
 import { type Clock, decodeTuple } from "@quorate/base";
-import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
+import { keyedFraction, Purpose } from "./facts/keyed-random.ts";
 import { withRoomGlobals } from "./room-globals.ts";
 
 export const UNLOADABLE = "a fault keeps it from loading";

@@ -1,4 +1,4 @@
-import { keyedBits, Purpose } from "../facts/keyed-random.ts";
+import { keyedBits, Purpose } from "./facts/keyed-random.ts";
 
 /** Returns the source of the secrets in the ids of one client's leases. It shifts no other random decision. */
 export function createSecretSource(seed: number, client: number): () => string {

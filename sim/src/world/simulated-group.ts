@@ -1,10 +1,10 @@
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { InvariantId, Report } from "../facts/catalogue.ts";
-import { combineObservers, type ObservedRun, type Observer } from "../facts/observer.ts";
-import { FileReader, type SegmentReader } from "../ghost/disk-reader.ts";
-import { Ghost } from "../ghost/ghost.ts";
-import { type CheckedMachines, Checks } from "../invariants/checks.ts";
-import { TimelineChecks } from "../invariants/timeline-checks.ts";
+import type { InvariantId, Report } from "./facts/catalogue.ts";
+import { combineObservers, type ObservedRun, type Observer } from "./facts/observer.ts";
+import { FileReader, type SegmentReader } from "./state/disk-reader.ts";
+import { Ghost } from "../campaign/ghost/ghost.ts";
+import { type CheckedMachines, Checks } from "../campaign/invariants/checks.ts";
+import { TimelineChecks } from "../campaign/invariants/timeline-checks.ts";
 import { ActiveMemberships } from "./active-memberships.ts";
 import { GroupOperator } from "./group-operator.ts";
 import type { NodeTimelines } from "./node-timelines.ts";

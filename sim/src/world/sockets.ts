@@ -10,8 +10,8 @@ import {
   decodeServerFrames,
   decodeServerHello,
 } from "@quorate/net/codec";
-import type { Coverage } from "../facts/coverage.ts";
-import type { Observer } from "../facts/observer.ts";
+import type { Coverage } from "./facts/coverage.ts";
+import type { Observer } from "./facts/observer.ts";
 import { damageBytes, decodingError } from "./corrupt-frames.ts";
 import { INTACT, type SimulatedNetwork } from "./network.ts";
 import type { RollingHash } from "./rolling-hash.ts";

@@ -2,8 +2,8 @@ import type { Clock } from "@quorate/base";
 import { guardClient, NET_LIMITS, type Socket, type SocketEvents } from "@quorate/net";
 import { decodeClientHello } from "@quorate/net/codec";
 import { ClientAccess, hashOf, type StoredToken } from "@quorate/server/portable";
-import type { Report } from "../facts/catalogue.ts";
-import { CLUSTER, type RunConfig } from "../facts/config.ts";
+import type { Report } from "./facts/catalogue.ts";
+import { CLUSTER, type RunConfig } from "./facts/config.ts";
 import type { NodeOptions, StartingProcess } from "./node-options.ts";
 
 /** Creates the socket of an accepted connection. */

@@ -1,11 +1,11 @@
 import type { ClientLimits, Dial } from "@quorate/client";
 import { dialOver, type OpenSocket, type Socket } from "@quorate/net";
 import { connectFrom, type ConnectOptions, type Quorate } from "@quorate/sdk";
-import type { Report, Violation } from "../facts/catalogue.ts";
-import { Coverage } from "../facts/coverage.ts";
-import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
-import { areDefaults, limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
-import type { Observer } from "../facts/observer.ts";
+import type { Report, Violation } from "./facts/catalogue.ts";
+import { Coverage } from "./facts/coverage.ts";
+import { keyedSeed, Purpose } from "./facts/keyed-random.ts";
+import { areDefaults, limitsOfPart, type LowLimits } from "./facts/low-limits.ts";
+import type { Observer } from "./facts/observer.ts";
 import { type Backend, Balancer, type BalancerOptions } from "./balancer.ts";
 import { MachineClocks } from "./machine-clocks.ts";
 import { SimulatedNetwork } from "./network.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Entrant, RunnerGate } from "../../../packages/cluster/src/deploys/runner-gate.ts";
 import { RunnerLoad } from "../../../packages/cluster/src/deploys/runner-load.ts";
-import { keyedFraction, Purpose } from "../../../sim/src/facts/keyed-random.ts";
+import { keyedFraction, Purpose } from "../../../sim/src/world/facts/keyed-random.ts";
 
 function createGate() {
   const time = { nowMs: 0, isWoken: false };

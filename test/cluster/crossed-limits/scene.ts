@@ -10,7 +10,7 @@ import type { TestContext } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import type { ClientLimits } from "@quorate/client";
 import type { ConnectOptions } from "@quorate/sdk";
-import { MOMENT_PREFIX } from "../../../sim/src/facts/coverage.ts";
+import { MOMENT_PREFIX } from "../../../sim/src/world/facts/coverage.ts";
 import { startApp } from "../app/app-cluster.ts";
 import { type ClusterOptions, type Packet, startCluster, type VirtualCluster } from "../virtual-cluster.ts";
 import { Actor, counters, type Excess, type Target } from "./actor.ts";

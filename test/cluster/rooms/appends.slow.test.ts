@@ -10,7 +10,7 @@ import { KEYSPACE_MACHINE, spanOfKey, tenantPrefix } from "@quorate/ranges";
 import { callRanges, queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { keysIn } from "../transactions/accounts.ts";
 import { startCluster } from "../virtual-cluster.ts";
-import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
+import { cutFromStandby } from "../../../sim/src/campaign/scenarios/losses/cuts.ts";
 import { startTwoSites } from "../standby/start.ts";
 import { move } from "./shop.ts";
 

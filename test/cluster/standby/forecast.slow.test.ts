@@ -5,7 +5,7 @@ import { hasCode } from "@quorate/base";
 import { readAvailableView, readSituation } from "@quorate/cluster";
 import { forecastWithout } from "@quorate/placement";
 import { isTransient } from "@quorate/sdk";
-import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { IS_ABRIDGED } from "../../abridged.ts";
 import { assertCoverage, seededRandom } from "../../seeded-random.ts";
 import { failOver, losePrimary, startLoad, startTwoSites, type TwoSites } from "./start.ts";

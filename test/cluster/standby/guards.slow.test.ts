@@ -5,7 +5,7 @@ import { standbyRisksIn } from "../../../packages/cli/src/operate/status.ts";
 import { refuseFewer } from "../../../packages/cli/src/topology/change.ts";
 import { judgeRestart } from "../../../packages/cli/src/topology/node/restart-verdict.ts";
 import { requireRemovable } from "../../../packages/cluster/src/admin/members/remove-node.ts";
-import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { sampleRows } from "../../abridged.ts";
 import { failOver, losePrimary, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
 

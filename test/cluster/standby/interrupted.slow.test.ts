@@ -6,8 +6,8 @@ import { decisionCodec, STANDBY_TOPICS } from "../../../packages/cluster/src/sta
 import type { VirtualNode } from "../../../sim/src/world/virtual-node.ts";
 import { diskOf } from "../fakes.ts";
 import { DECISION } from "./fake-sites.ts";
-import { readRecord } from "../../../sim/src/scenarios/standby/ghost.ts";
-import type { TwoSitesOptions } from "../../../sim/src/scenarios/standby/two-sites.ts";
+import { readRecord } from "../../../sim/src/campaign/scenarios/standby/ghost.ts";
+import type { TwoSitesOptions } from "../../../sim/src/campaign/scenarios/standby/two-sites.ts";
 import { assertNothingLost, failOver, losePrimary, startLoad, startCheckedSites, statusOf } from "./start.ts";
 
 const STEPS = ["decided", "detached", "reported", "open", "all open", "elected", "first batch"] as const;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readLossReport } from "@quorate/cluster";
-import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { failOver, losePrimary, startCheckedSites, type TwoSites } from "./start.ts";
 
 const GROUP = 2;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RangeOperator } from "@quorate/cluster";
-import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { startCluster } from "../virtual-cluster.ts";
 import { assertNothingLost, failOver, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
 

@@ -8,9 +8,9 @@ import { groupOf, initialGroupMap } from "@quorate/ranges";
 import { sampleRows } from "../../abridged.ts";
 import { describeReport } from "../../../packages/cli/src/shared/loss-report.ts";
 import { queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
-import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
-import { books } from "../../../sim/src/scenarios/losses/transfers.ts";
-import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { cutFromStandby } from "../../../sim/src/campaign/scenarios/losses/cuts.ts";
+import { books } from "../../../sim/src/campaign/scenarios/losses/transfers.ts";
+import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { names, ORDERS } from "../ranges/range-cluster.ts";
 import { failOver, losePrimary, startTwoSites } from "./start.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRejoinStep } from "@quorate/log";
-import { Ledger } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { Ledger } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import type { VirtualNode } from "../../../sim/src/world/virtual-node.ts";
 import { sampleRows } from "../../abridged.ts";
 import { seededRandom } from "../../seeded-random.ts";

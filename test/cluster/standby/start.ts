@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { counter, Ledger } from "../../../sim/src/scenarios/standby/ledger.ts";
-import { TwoSites, type TwoSitesOptions } from "../../../sim/src/scenarios/standby/two-sites.ts";
+import { counter, Ledger } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
+import { TwoSites, type TwoSitesOptions } from "../../../sim/src/campaign/scenarios/standby/two-sites.ts";
 import { VirtualWorld } from "../../../sim/src/world/virtual-world.ts";
 
 export type { TwoSites };

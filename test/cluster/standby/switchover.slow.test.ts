@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites } from "./start.ts";
 
 const RTT_MS = 80;

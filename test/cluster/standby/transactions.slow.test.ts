@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
-import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { failOver, losePrimary, startTwoSites } from "./start.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, index) => `k${index}`);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { backUp, restore } from "../../../sim/src/scenarios/registers/restore.ts";
+import { backUp, restore } from "../../../sim/src/campaign/scenarios/registers/restore.ts";
 import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites, type TwoSites } from "./start.ts";
 
 const SMALL = { sizes: [1, 1], groups: 4, electionTimeoutMs: 600 } as const;

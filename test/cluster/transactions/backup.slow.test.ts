@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryDisk } from "@quorate/log";
 import { downloadCluster, restoreFolders } from "@quorate/server/portable";
-import { openBackup, saveBackup, writeBackup } from "../../../sim/src/clients/backup-file.ts";
+import { openBackup, saveBackup, writeBackup } from "../../../sim/src/campaign/clients/backup-file.ts";
 import { createCluster, startCluster } from "../virtual-cluster.ts";
 import { accounts, keysIn, MACHINES, startBank, stepOf } from "./accounts.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { FolderReport, SnapshotReport } from "@quorate/log";
 import { runReadsNow } from "../../../packages/log/src/format/file-reads.ts";
 import { readParts } from "../../../packages/log/src/format/part.ts";
-import { writeBackup } from "../../../sim/src/clients/backup-file.ts";
+import { writeBackup } from "../../../sim/src/campaign/clients/backup-file.ts";
 import type { VirtualClient, VirtualNode } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import type { Copies } from "./copies.ts";

@@ -4,7 +4,7 @@ import { concatenate, crc32c, QuorateError } from "@quorate/base";
 import { promiseOf } from "@quorate/cluster";
 import { type FolderReport, inspectFolder, LOSE_ALL, MemoryDisk, openSalvage, type SnapshotChunk } from "@quorate/log";
 import { downloadCluster, planSalvage, restoreFolders, type WriteSnapshot } from "@quorate/server/portable";
-import { openBackup, writeBackup } from "../../../sim/src/clients/backup-file.ts";
+import { openBackup, writeBackup } from "../../../sim/src/campaign/clients/backup-file.ts";
 import { VirtualCluster, type VirtualNode } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import { ask, type Nodes } from "./nodes.ts";

@@ -1,7 +1,7 @@
 /** The random programs of a model test: its commands, faults between them, and the limits of the cluster. */
 import * as fc from "fast-check";
-import { DATA_LIMITS } from "../../../sim/src/facts/data-limits.ts";
-import { ALL_LOW_VALUES } from "../../../sim/src/facts/low-limits.ts";
+import { DATA_LIMITS } from "../../../sim/src/world/facts/data-limits.ts";
+import { ALL_LOW_VALUES } from "../../../sim/src/world/facts/low-limits.ts";
 
 /** By name: how often it is drawn, and its arguments. */
 export type Commands = Readonly<Record<string, readonly [weight: number, ...parameters: fc.Arbitrary<unknown>[]]>>;

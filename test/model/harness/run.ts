@@ -5,10 +5,10 @@ import { ALL_KEYS, FIRST_KEYED_GROUP, KEYSPACE_MACHINE, positionBound, spanOfPre
 import type { ConnectOptions } from "@quorate/sdk";
 import { replaceFile } from "../../../packages/log/src/disk/whole-file.ts";
 import { encodeIdleTimes, IDLE_TIMES_FILE } from "../../../packages/log/src/host/idle-times-file.ts";
-import { setKnobs } from "../../../sim/src/facts/data-limits.ts";
-import { Handovers } from "../../../sim/src/scenarios/mix/handovers.ts";
-import { Random } from "../../../sim/src/scenarios/random.ts";
-import type { Target } from "../../../sim/src/scenarios/workloads/workload.ts";
+import { setKnobs } from "../../../sim/src/world/facts/data-limits.ts";
+import { Handovers } from "../../../sim/src/campaign/scenarios/mix/handovers.ts";
+import { Random } from "../../../sim/src/world/facts/random.ts";
+import type { Target } from "../../../sim/src/campaign/scenarios/workloads/workload.ts";
 import {
   type ClusterOptions,
   type VirtualClient,

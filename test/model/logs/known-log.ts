@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { decodeCbor } from "@quorate/base";
 import { decodeEntry, ENTRIES_END, entryKey, type Keyspace } from "@quorate/kv";
 import type { ReplicatedLog } from "@quorate/sdk";
-import { keyTarget } from "../../../sim/src/scenarios/workloads/workload.ts";
+import { keyTarget } from "../../../sim/src/campaign/scenarios/workloads/workload.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import { PlainLog } from "./plain-log.ts";

@@ -12,7 +12,7 @@ import {
 } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
 import type { Reading } from "../../../packages/log/src/store/reading.ts";
-import { hashText } from "../../../sim/src/facts/keyed-random.ts";
+import { hashText } from "../../../sim/src/world/facts/keyed-random.ts";
 
 /** The rows are spread over so many blocks, for each of which a reading waits once. */
 const BLOCK_COUNT = 3;

@@ -7,7 +7,7 @@
 import type { Clock } from "@quorate/base";
 import { type Composite, type LogRows, readWholeImage } from "@quorate/machine";
 import { Reading } from "../../../packages/log/src/store/reading.ts";
-import { CHECKPOINT_ENTRIES_MAX } from "../../../sim/src/facts/data-limits.ts";
+import { CHECKPOINT_ENTRIES_MAX } from "../../../sim/src/world/facts/data-limits.ts";
 import { MemoryRows, mergeTables, RowReads, type Tables } from "./memory-rows.ts";
 
 /** Unless the program has data on disk. */

@@ -12,7 +12,7 @@
  * - Log time never goes back, and stands still without a leader.
  */
 import { ballotOf, type Entry, nodeOf, roundOf } from "@quorate/paxos";
-import { hashText, keyedFraction, Purpose } from "../../../sim/src/facts/keyed-random.ts";
+import { hashText, keyedFraction, Purpose } from "../../../sim/src/world/facts/keyed-random.ts";
 import type { VirtualWorld } from "../../cluster/virtual-cluster.ts";
 
 /** The longest delays without a fault. */

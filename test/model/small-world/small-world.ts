@@ -6,7 +6,7 @@
  */
 import type { HostOptions } from "@quorate/log";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
-import { hashText, keyedFraction, Purpose } from "../../../sim/src/facts/keyed-random.ts";
+import { hashText, keyedFraction, Purpose } from "../../../sim/src/world/facts/keyed-random.ts";
 import {
   type ClusterOptions,
   VirtualCluster,

@@ -1,6 +1,6 @@
 /** An operator who reaches one site, and adds a flag to `site failover` only when its answer names that flag. */
 import { QuorateError } from "@quorate/base";
-import type { TwoSites } from "../../../sim/src/scenarios/standby/two-sites.ts";
+import type { TwoSites } from "../../../sim/src/campaign/scenarios/standby/two-sites.ts";
 import type { Site } from "./commands.ts";
 
 export interface Flags {

@@ -1,6 +1,6 @@
 /** The faults of two sites and their arbiter. Each lasts until the model ends it. */
 import type { Timeline } from "@quorate/log";
-import type { TwoSites } from "../../../sim/src/scenarios/standby/two-sites.ts";
+import type { TwoSites } from "../../../sim/src/campaign/scenarios/standby/two-sites.ts";
 import type { VirtualNode } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import type { Course, Moment, Site } from "./commands.ts";

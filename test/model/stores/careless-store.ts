@@ -1,7 +1,7 @@
 /** A store that relies on every promise of the manual, and checks how it is called. */
 import { pause } from "@quorate/client";
 import type { LogEntry, ReplicatedStore, StoreSnapshot } from "@quorate/sdk";
-import { hashText } from "../../../sim/src/facts/keyed-random.ts";
+import { hashText } from "../../../sim/src/world/facts/keyed-random.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 
 /** The last entry of a store, and the number and a hash of its commands. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import type { CallOptions } from "@quorate/machine";
 import type { LogEntry, StoreReplica } from "@quorate/sdk";
-import { CheckedLog } from "../../../sim/src/scenarios/workloads/checked-log.ts";
+import { CheckedLog } from "../../../sim/src/campaign/scenarios/workloads/checked-log.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import { loseEntries } from "../logs/known-log.ts";

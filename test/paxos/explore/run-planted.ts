@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 
-import { bundle } from "../../../sim/src/mutants/bundle.ts";
-import { patched, ROOT } from "../../../sim/src/mutants/plant.ts";
+import { bundle } from "../../../sim/src/campaign/mutants/bundle.ts";
+import { patched, ROOT } from "../../../sim/src/campaign/mutants/plant.ts";
 import type { Bug } from "./bugs.ts";
 
 /** The explorer's result for an engine with a planted bug. */

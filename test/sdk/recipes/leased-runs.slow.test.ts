@@ -9,7 +9,7 @@ import { election } from "@quorate/lock";
 import { actor, actorsMachine, serveActors } from "@quorate/sdk";
 import * as built from "quorate";
 import { announce, jobQueue, oncePer, whileLeader } from "../../../packages/sdk/src/recipes/index.ts";
-import { WorkerNetwork } from "../../../sim/src/scenarios/workloads/worker-network.ts";
+import { WorkerNetwork } from "../../../sim/src/campaign/scenarios/workloads/worker-network.ts";
 import { TokensFile } from "../../../sim/src/world/tokens-file.ts";
 import { startCluster, type VirtualClient, type VirtualCluster } from "../../cluster/virtual-cluster.ts";
 import { CONDUCTS } from "../../model/harness/conduct.ts";

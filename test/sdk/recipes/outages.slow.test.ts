@@ -7,7 +7,7 @@ import { keyed } from "@quorate/keyed";
 import { failReplica, fromReducer } from "@quorate/machine";
 import { actor, actorsMachine, serveActors } from "@quorate/sdk";
 import * as recipes from "../../../packages/sdk/src/recipes/index.ts";
-import { WorkerNetwork } from "../../../sim/src/scenarios/workloads/worker-network.ts";
+import { WorkerNetwork } from "../../../sim/src/campaign/scenarios/workloads/worker-network.ts";
 import { startApp } from "../../cluster/app/app-cluster.ts";
 import type { VirtualClient, VirtualCluster } from "../../cluster/virtual-cluster.ts";
 import { listStore } from "../logs/list-store.ts";

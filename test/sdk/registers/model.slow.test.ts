@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
-import { patched, ROOT } from "../../../sim/src/mutants/plant.ts";
+import { patched, ROOT } from "../../../sim/src/campaign/mutants/plant.ts";
 import { IS_ABRIDGED, sampleRows } from "../../abridged.ts";
 import { runModel } from "../../model/registers/model.ts";
 import { assertCoverage, seededRandom } from "../../seeded-random.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { registers } from "@quorate/sdk";
 import { decodeMarker, encodeMarker, renewedMarker, voidFromOf } from "../../../packages/sdk/src/registers/marker.ts";
-import { backUp, restore } from "../../../sim/src/scenarios/registers/restore.ts";
+import { backUp, restore } from "../../../sim/src/campaign/scenarios/registers/restore.ts";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
 
 const KEYS = "quorate/registers/carts/keys/";

@@ -7,7 +7,7 @@ import { MemoryDisk, openSalvage } from "@quorate/log";
 import { keyed } from "@quorate/keyed";
 import { fromReducer } from "@quorate/machine";
 import { planSalvage, restoreFolders } from "@quorate/server/portable";
-import { openBackup, writeBackup } from "../../../sim/src/clients/backup-file.ts";
+import { openBackup, writeBackup } from "../../../sim/src/campaign/clients/backup-file.ts";
 import { startCluster, VirtualCluster } from "../../cluster/virtual-cluster.ts";
 
 const IDS = Array.from({ length: 100 }, (_, id) => id);

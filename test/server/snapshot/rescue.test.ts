@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { promiseOf } from "@quorate/cluster";
 import { openSalvage, type SalvagedFolder } from "@quorate/log";
 import { planSalvage } from "@quorate/server/portable";
-import { writeBackup } from "../../../sim/src/clients/backup-file.ts";
+import { writeBackup } from "../../../sim/src/campaign/clients/backup-file.ts";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
 
 test("an incomplete group is also rescued from a folder that `openSalvage` did not make", async (t) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Steering } from "../../../sim/src/campaign/steering.ts";
-import { aimOf, AIMS, MOMENTS } from "../../../sim/src/faults/aims.ts";
+import { aimOf, AIMS, MOMENTS } from "../../../sim/src/campaign/faults/aims.ts";
 
 const OPTIONS = { seconds: 0, nodes: 0, without: [], plant: "none" } as const;
 const COMMON = Object.fromEntries(Object.keys(AIMS).map((aim) => [aim in MOMENTS ? `moment ${aim}` : aim, 1]));

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startRedis } from "quorate/sim";
-import { REDIS } from "../../../sim/src/application/databases/redis/server.ts";
+import { REDIS } from "../../../sim/src/simulate/databases/redis/server.ts";
 import { connectRedis, lacksRedis, runOnce } from "./servers.ts";
 
 const skip = lacksRedis || (REDIS.findProgram()!.endsWith("valkey-server") && "Valkey's Lua does not use jemalloc");

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { PostgresDecoder } from "../../../sim/src/application/databases/postgres/decoder.ts";
-import { encodeStartup } from "../../../sim/src/application/databases/postgres/messages.ts";
-import { topicOf } from "../../../sim/src/application/databases/postgres/show.ts";
-import { RedisDecoder } from "../../../sim/src/application/databases/redis/decoder.ts";
-import { NO_CLUES } from "../../../sim/src/application/story/clues.ts";
+import { PostgresDecoder } from "../../../sim/src/simulate/databases/postgres/decoder.ts";
+import { encodeStartup } from "../../../sim/src/simulate/databases/postgres/messages.ts";
+import { topicOf } from "../../../sim/src/simulate/databases/postgres/show.ts";
+import { RedisDecoder } from "../../../sim/src/simulate/databases/redis/decoder.ts";
+import { NO_CLUES } from "../../../sim/src/simulate/story/clues.ts";
 
 function frame(type, body = "") {
   const head = Buffer.alloc(5, type);

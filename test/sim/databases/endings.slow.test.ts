@@ -9,7 +9,7 @@ import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { simulate, startPostgres, startRedis } from "quorate/sim";
 import { until } from "../../../bench/sites/local-sites.ts";
-import { REDIS } from "../../../sim/src/application/databases/redis/server.ts";
+import { REDIS } from "../../../sim/src/simulate/databases/redis/server.ts";
 import { CALM, connectPostgres, connectRedis, lacksPostgres, lacksRedis, query, runOnce } from "./servers.ts";
 
 const BUSY_PROGRAM = fileURLToPath(new URL("services/busy.mjs", import.meta.url));

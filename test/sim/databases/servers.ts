@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { type Database, type SimulationOptions, simulate } from "quorate/sim";
 import { Redis } from "ioredis";
 import pg from "pg";
-import { POSTGRES } from "../../../sim/src/application/databases/postgres/server.ts";
-import { findProgram } from "../../../sim/src/application/databases/programs.ts";
-import { REDIS } from "../../../sim/src/application/databases/redis/server.ts";
+import { POSTGRES } from "../../../sim/src/simulate/databases/postgres/server.ts";
+import { findProgram } from "../../../sim/src/simulate/databases/programs.ts";
+import { REDIS } from "../../../sim/src/simulate/databases/redis/server.ts";
 
 const lacksCompiler = (process.platform !== "linux" || findProgram(["cc"]) === undefined) && "needs Linux and cc";
 export const lacksPostgres: string | false =

@@ -12,8 +12,8 @@ import { test } from "node:test";
 import tls from "node:tls";
 import express from "express";
 import { simulate } from "quorate/sim";
-import { adviseOnTarget } from "../../../sim/src/application/platform/sockets/limits.ts";
-import { writeProject } from "../application/modules/project.ts";
+import { adviseOnTarget } from "../../../sim/src/simulate/platform/sockets/limits.ts";
+import { writeProject } from "../simulate/modules/project.ts";
 
 const ONE_RUN = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 const HOST = "127.0.0.1";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { IgnoringObserver } from "../../../sim/src/facts/observer.ts";
+import { IgnoringObserver } from "../../../sim/src/world/facts/observer.ts";
 import { FaultyDisk } from "../../../sim/src/world/faulty-disk.ts";
 import { RollingHash } from "../../../sim/src/world/rolling-hash.ts";
 import { VirtualTime } from "../../../sim/src/world/virtual-time.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FramePart } from "@quorate/log";
-import { combineGroupObservers } from "../../../sim/src/facts/group-observers.ts";
-import { combineObservers, IgnoringObserver, type Observer } from "../../../sim/src/facts/observer.ts";
+import { combineGroupObservers } from "../../../sim/src/world/facts/group-observers.ts";
+import { combineObservers, IgnoringObserver, type Observer } from "../../../sim/src/world/facts/observer.ts";
 
 /** Records the events of one group, each with the name of its observer. */
 class Recorder extends IgnoringObserver {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Fault, RunConfig } from "@quorate/sim";
 import { configOf, runOnce } from "@quorate/sim";
-import { type ObservedRun, combineObservers, IgnoringObserver } from "../../../sim/src/facts/observer.ts";
+import { type ObservedRun, combineObservers, IgnoringObserver } from "../../../sim/src/world/facts/observer.ts";
 
 const CONFIG: RunConfig = {
   ...configOf(1, { seconds: 4, nodes: 3, without: [], plant: "none" }),

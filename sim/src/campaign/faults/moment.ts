@@ -1,0 +1,62 @@
+import type { Fault } from "../../world/facts/fault.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import { pauseProcess } from "../../faults/crash.ts";
+import { describeDuration, DO_NOTHING, type FaultDefinition, once, type Undo, cutLinks } from "../../faults/strike.ts";
+
+/** How long the fault waits for its moment. */
+const ARMED_MS = 1000;
+/** The moment of a run that aims at none. */
+const DEFAULT_MOMENT = "opened";
+
+interface Effect {
+  readonly words: string;
+  begin(cluster: VirtualCluster, node: VirtualNode, randomBits: number): Undo;
+}
+
+const EFFECTS: readonly Effect[] = [
+  {
+    words: "is killed",
+    begin: (_cluster, node) => {
+      node.kill();
+      return () => node.supervisor.start();
+    },
+  },
+  {
+    words: "loses power",
+    begin: (_cluster, node, randomBits) => {
+      node.losePower(randomBits);
+      return () => node.supervisor.start();
+    },
+  },
+  { words: "stops", begin: (cluster, node) => pauseProcess(cluster, node) },
+  { words: "is isolated", begin: (cluster, node) => cutLinks(node, cluster.others(node)) },
+];
+
+function effectOf({ randomBits }: Fault): Effect {
+  return EFFECTS[randomBits % EFFECTS.length]!;
+}
+
+/** Hits the next node that reaches the run's moment: right after that step, or up to 3 ms later. */
+export const atMoment: FaultDefinition = {
+  strike: ({ cluster, config, fault }) => {
+    let isOver = false;
+    let end = DO_NOTHING;
+    const disarm = cluster.whenReached(config.moment ?? DEFAULT_MOMENT, (node) =>
+      cluster.time.after([0, 0, 1, 3][(fault.randomBits >>> 4) % 4]!, () => {
+        if (isOver) return;
+        cluster.coverage.hit("fault at a named moment");
+        end = once(effectOf(fault).begin(cluster, node, fault.randomBits));
+        cluster.time.after(fault.forMs, end);
+      }),
+    );
+    return () => {
+      isOver = true;
+      disarm();
+      end();
+    };
+  },
+  durationMs: ({ forMs }) => ARMED_MS + forMs,
+  describe: (_names, fault) =>
+    `the next node that reaches the moment of this run ${effectOf(fault).words} ${describeDuration(fault)}`,
+};

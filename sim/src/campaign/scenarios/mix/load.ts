@@ -1,0 +1,90 @@
+import { limitedRights } from "../../../world/tokens-file.ts";
+import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
+import type { VirtualClient } from "../../../world/virtual-world.ts";
+import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { NamedStep } from "../workloads/workload.ts";
+
+const CLIENTS = 3;
+/** More than one, so that a reserved key does not stop a client. */
+const WORKERS_PER_CLIENT = 2;
+/** Each worker pauses for up to this time, or longer in a long load, so that it costs no more than a short one. Several workloads halve the pause. */
+const PAUSE_MS = 120;
+const PAUSES_MAX = 12;
+/** Each time limit grows by so many round trips. Otherwise nearly no call between distant sites would succeed. */
+const CALL_ROUND_TRIPS = 4;
+
+/** Clients that run the steps of workloads. Faults hit them. */
+export class Load {
+  /** The living clients. */
+  readonly clients: VirtualClient[] = [];
+  readonly #run: ScenarioRun;
+  readonly #cluster: VirtualCluster;
+  readonly #steps: readonly NamedStep[];
+  readonly #pauseMs: number;
+  readonly #rttMs: number;
+  readonly #work = new Map<VirtualClient, Promise<unknown>>();
+  #isOver = false;
+
+  /** It will run for about `ms`. `rttMs` is the round trip between the sites. */
+  constructor(run: ScenarioRun, cluster: VirtualCluster, steps: readonly NamedStep[], ms: number, rttMs: number = 0) {
+    this.#run = run;
+    this.#cluster = cluster;
+    this.#steps = steps;
+    this.#rttMs = rttMs;
+    this.#pauseMs = Math.max(PAUSE_MS, ms / PAUSES_MAX) / Math.min(steps.length, 2);
+    for (let index = 0; index < CLIENTS; index++) cluster.clients.push(this.#startClient(index));
+  }
+
+  /** Waits for the last operations, and closes the clients. */
+  async end(): Promise<void> {
+    this.#isOver = true;
+    this.keepClients();
+    await Promise.all(this.clients.map((client) => this.#work.get(client)!.then(() => client.close())));
+  }
+
+  /** From now on, no fault replaces a client. */
+  keepClients(): void {
+    for (const client of this.clients) {
+      delete client.replace;
+      delete client.giveUp;
+    }
+  }
+
+  #startClient(index: number): VirtualClient {
+    const { clients } = this.#cluster;
+    const client = this.#cluster.connect({
+      staysAtOneNode: index === 0,
+      sessionTtlMs: index === 1 ? 1_000 : 4_000,
+      ...limitedRights(this.#cluster),
+    });
+    let calls = new AbortController();
+    const startNext = (): void => void (clients[clients.indexOf(client)] = this.#startClient(index));
+    client.replace = () => (client.process.end(), startNext());
+    client.giveUp = (how) => {
+      const aborted = calls;
+      calls = new AbortController();
+      client.process.enter(() => (how === "abort" ? aborted.abort() : this.#run.spawn(client.close())));
+      if (how === "close") startNext();
+    };
+    this.clients[index] = client;
+    const workers = Array.from({ length: WORKERS_PER_CLIENT }, (_, worker) =>
+      this.#runWorker(client, worker, () => calls.signal),
+    );
+    this.#work.set(client, Promise.all(workers));
+    this.#run.spawn(this.#work.get(client)!);
+    return client;
+  }
+
+  async #runWorker(client: VirtualClient, worker: number, signal: () => AbortSignal): Promise<void> {
+    const { world } = this.#run;
+    const random = this.#run.random(`${client.owner} ${worker}`);
+    const isInUse = (): boolean => !this.#isOver && client.process.isAlive && this.clients.includes(client);
+    for (; isInUse(); await world.sleep(random.below(this.#pauseMs))) {
+      // The longest limit outlasts a failover.
+      const timeoutMs =
+        random.pick(worker === 0 ? [300, 300, 300, 3_000, 15_000] : [70, 150]) + CALL_ROUND_TRIPS * this.#rttMs;
+      const [name, step] = random.pick(this.#steps);
+      this.#run.countCall(name, await step(client, random, { timeoutMs, signal: signal() }));
+    }
+  }
+}

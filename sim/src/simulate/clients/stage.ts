@@ -1,0 +1,19 @@
+import type { MachineDefinition, Shape } from "@quorate/machine";
+import type { Draws } from "../story/draws.ts";
+import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { Stage } from "../faults/stage.ts";
+import type { DueTimes } from "../faults/due-times.ts";
+import type { Leaks } from "./leaks.ts";
+import type { TcpNetwork } from "../tcp/network.ts";
+
+/** What all lives of one run share. */
+export interface ClientStage extends Stage {
+  readonly run: ScenarioRun;
+  readonly draws: Draws;
+  readonly tcp: TcpNetwork;
+  readonly leaks: Leaks;
+  readonly dueTimes: DueTimes;
+  readonly machines: readonly MachineDefinition<Shape>[];
+  /** Null if no call is left out. */
+  readonly keptCalls: ReadonlySet<string> | null;
+}

@@ -1,0 +1,131 @@
+/** Simulates one run of an application, and gathers what reports, shrinking and replays need of it. */
+import type { Draw } from "../story/draws.ts";
+import type { RunConfig } from "../../world/facts/config.ts";
+import type { Fault } from "../../world/facts/fault.ts";
+import { keepFaults, scheduleOf } from "../../faults/schedule.ts";
+import { configOf } from "../../campaign/faults/swarm.ts";
+import { runScenario, type ScenarioRun } from "../../faults/scenario.ts";
+import type { RunResult } from "../../world/run-result.ts";
+import { NAMES } from "../faults/names.ts";
+import { hasSchedule, planRun } from "../faults/plan.ts";
+import type { Mix } from "../faults/mix.ts";
+import { Application } from "./application.ts";
+import type { AimedFault, AnyOptions, ApplicationFault, ApplicationRun } from "../options.ts";
+import { withVirtualPlatform } from "../platform/platform.ts";
+import { SHORT_HISTORY_LIMITS } from "../faults/short-history.ts";
+import type { StoryRecorder } from "./story-recorder.ts";
+import type { Story, StoryEvent } from "../story/story.ts";
+
+export interface RunOutcome extends Omit<RunResult, "calls"> {
+  /** Repeats this run, and lists exactly the faults that have struck. */
+  readonly replay: ApplicationRun & {
+    readonly faults: readonly number[];
+    readonly aimed: readonly AimedFault[];
+    readonly loadMs: number;
+  };
+  readonly story: Pick<Story, "events" | "counts" | "sentCalls" | "sentRequests" | "exchanges" | "tally">;
+  /** When each aimed fault has struck, from the start of the load. */
+  readonly aimedAtMs: readonly number[];
+  /** The entries of the option `faults` under which a fault has struck. */
+  readonly struckNames: ReadonlySet<ApplicationFault>;
+  readonly draws: readonly Draw[];
+  readonly warnings: readonly string[];
+  /** About the first real file that the run has written. */
+  readonly fileWarning: string | null;
+  /** The calls whose TTLs a skip of time has ended. */
+  readonly skippedTtls: readonly string[];
+  readonly config: RunConfig;
+  readonly schedule: readonly Fault[];
+  /** The index of the application's invariant that ran last; −1 if the run ended before them. */
+  readonly lastInvariant: number;
+  /** Whether the calm time has begun before the top level of an entry had ended. */
+  readonly hasUnfinishedEntry: boolean;
+}
+
+export interface RunExtras {
+  /** Replaces the mix that the seed would give the processes. */
+  readonly mix?: Mix;
+  readonly recorder?: StoryRecorder;
+  /** The run ends without a verdict at this virtual time. */
+  readonly limitMs?: number;
+}
+
+export async function runApplication(
+  options: AnyOptions,
+  replay: ApplicationRun,
+  extras: RunExtras = {},
+): Promise<RunOutcome> {
+  const plan = planRun(replay, options);
+  const { seed, nodes, scheduledKinds: kinds } = plan;
+  const { faults } = replay;
+  const drawn = hasSchedule(plan.mode) ? scheduleOf(seed, kinds, plan.seconds, plan.gapMs) : [];
+  const numbers = drawn.map((_, index) => index + 1).filter((number) => faults?.includes(number) ?? true);
+  const schedule = keepFaults(drawn, numbers);
+  const drawnConfig = configOf(seed, { seconds: 1, nodes: 3, without: [], plant: "none" });
+  const config = {
+    ...drawnConfig,
+    nodes,
+    kinds,
+    valueBytes: 0,
+    wire: true,
+    ...(plan.hasShortHistory && { lowLimits: { ...drawnConfig.lowLimits, ...SHORT_HISTORY_LIMITS } }),
+  };
+  const scenarioPlan = { scenario: "application", workloads: [], turn: seed };
+  let application!: Application;
+  const run = (scenarioRun: ScenarioRun): Promise<void> => {
+    application = new Application(scenarioRun, options, replay, plan, extras.mix);
+    extras.recorder?.follow(application.story, application.lives.all);
+    return Promise.race([
+      application.run(),
+      ...(extras.limitMs === undefined ? [] : [scenarioRun.world.sleep(extras.limitMs)]),
+    ]);
+  };
+  const observers = extras.recorder === undefined ? [] : [extras.recorder];
+  let fileWarning: string | null = null;
+  const warnings = new Set<string>();
+  const result = await withVirtualPlatform(
+    () => runScenario({ run }, { ...config, plan: scenarioPlan }, seed, schedule, observers),
+    (warning) => (fileWarning = warning),
+    extras.recorder !== undefined,
+    warnings,
+  );
+  if (application.lives.databaseError !== null) throw application.lives.databaseError;
+  const { story, draws, lastInvariant, ledger } = application;
+  const { counts, sentCalls, sentRequests, exchanges, tally } = story;
+  const { upgrade, deploys } = application.nodes;
+  const lines = [...result.faultLines!.values(), ...(upgrade?.lines ?? []), ...(deploys?.lines ?? [])];
+  const events = [...lines.map(eventOfFaultLine), ...story.events].sort((one, other) => one.atMs - other.atMs);
+  const struckKinds = [...result.faultLines!.keys()].map((index) => schedule[index]!.kind);
+  const scheduledNames = plan.names.filter((name) => struckKinds.some((kind) => kind === NAMES[name].scheduledAs));
+  return {
+    ...result,
+    replay: {
+      ...replay,
+      faults: [...result.faultLines!.keys()].map((index) => numbers[index]!),
+      aimed: ledger.struck.map(({ fault }) => fault),
+      loadMs: ledger.loadMs,
+    },
+    story: { events, counts, sentCalls, sentRequests, exchanges, tally },
+    aimedAtMs: ledger.struck.map(({ atMs }) => atMs),
+    struckNames: new Set([...scheduledNames, ...ledger.struck.flatMap(({ names }) => names)]),
+    draws: draws.all,
+    warnings: [...application.leaks.warnings, ...warnings],
+    fileWarning,
+    skippedTtls: application.ttls.listEndedBySkips(),
+    config,
+    schedule,
+    lastInvariant,
+    hasUnfinishedEntry: application.hasUnfinishedEntry,
+  };
+}
+
+/** Such a line begins with its time in seconds. */
+function eventOfFaultLine(line: string): StoryEvent {
+  return {
+    kind: "fault",
+    atMs: 1000 * Number.parseFloat(line),
+    who: "",
+    what: line.slice(line.indexOf(": ") + 2),
+    line: "",
+  };
+}
