@@ -1,5 +1,5 @@
 /** The runs a second of a simulated bank on a real Postgres, the memory over many runs, and the time of a default search. */
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { collectGarbage } from "../test/collect-garbage.ts";
 import { bankOptions, startBankDatabase } from "../test/sim/databases/bank.ts";
 
@@ -18,7 +18,7 @@ export async function measureDatabases(runs: number, only: string | undefined): 
 
   async function search(seeds: { seed?: number; seeds?: number }): Promise<{ runs: number; seconds: number }> {
     const startMs = performance.now();
-    const result = await simulate({ ...bankOptions(db, "FOR UPDATE"), ...seeds });
+    const result = await findFailure({ ...bankOptions(db, "FOR UPDATE"), ...seeds });
     if (result.failure !== null) throw new Error(result.failure.text);
     return { runs: result.runs, seconds: (performance.now() - startMs) / 1000 };
   }

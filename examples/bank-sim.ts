@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as fc from "fast-check";
 import { fromReducer, type Quorate, QuorateError } from "quorate";
-import { type ClientTools, simulate } from "quorate/sim";
+import { type ClientTools, findFailure } from "quorate/sim";
 
 type Transfer = { from: number; to: number; amount: number };
 /** A command is a transfer, or a list that replaces all balances. */
@@ -77,7 +77,7 @@ async function simulateBank(title: string, bank: Bank, sendTransfer: SendTransfe
     return total === TOTAL ? null : `the accounts hold ${total} together, not ${TOTAL}`;
   }
 
-  const { runs, failure } = await simulate({
+  const { runs, failure } = await findFailure({
     machines: [bank],
     clients: [teller, teller],
     invariants: [totalIsUnchanged],

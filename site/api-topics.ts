@@ -132,7 +132,7 @@ export const TOPICS: readonly Topic[] = [
     title: "The simulator",
     entryPoint: "quorate/sim",
     guide: "guide/simulate.md",
-    names: ["simulate", "SimulationOptions", "ProcessOptions", "ClientTools", "LoadTools"],
+    names: ["simulate", "findFailure", "SimulationOptions", "ProcessOptions", "ClientTools", "LoadTools"],
   },
   {
     page: "suite",

@@ -1,7 +1,7 @@
 // Simulates two web servers and the payment provider under faults, and checks that no order is charged twice.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 // In the simulation, the name of a process is its host name.
 const web = {
@@ -45,7 +45,7 @@ async function chargedOnce() {
 }
 
 await test("no order is charged twice", async () => {
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     processes: { web1: web, web2: web, payments },
     // Both customers pay for the same orders, so the two servers compete for their locks.
     clients: [customer, customer],

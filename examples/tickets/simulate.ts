@@ -1,6 +1,6 @@
 // Runs the shop under crashes, partitions, wrong clocks and moves: npx tsx simulate.ts [RUNS]
 import { type Quorate, QuorateError } from "quorate";
-import { type ClientTools, simulate } from "quorate/sim";
+import { type ClientTools, findFailure } from "quorate/sim";
 import * as app from "./app.ts";
 
 const { events, holdSeat, POCKET_MONEY, wallets } = app;
@@ -88,7 +88,7 @@ async function salesEndAndEachHoldCausesOneMail(q: Quorate): Promise<string | nu
   return count === holds ? null : `${holds} holds have caused ${count} mails`;
 }
 
-const { failure, runs } = await simulate({
+const { failure, runs } = await findFailure({
   app,
   seeds: Number(process.argv[2] ?? 20),
   begin: openSales,

@@ -23,7 +23,8 @@
  * @packageDocumentation
  */
 
-export { simulate } from "./simulate/simulate.ts";
+export { findFailure, simulate } from "./simulate/simulate.ts";
+export { SimulationError } from "./simulate/simulation-error.ts";
 export {
   type AimedFault,
   APPLICATION_FAULTS,

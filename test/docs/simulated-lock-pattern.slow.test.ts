@@ -1,7 +1,7 @@
 /** Simulates the first example of the page on locks, with its SQL on a real Postgres. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { simulate, startPostgres } from "quorate/sim";
+import { findFailure, startPostgres } from "quorate/sim";
 import pg from "pg";
 import { connect, QuorateError } from "quorate";
 import { IS_ABRIDGED } from "../abridged.ts";
@@ -44,7 +44,7 @@ function simulateDeposits(db, example, options) {
     return balance >= 100 + 10 * deposits ? null : `the balance is ${balance} after ${deposits} deposits`;
   }
 
-  return simulate({
+  return findFailure({
     processes: { db },
     begin: () => void (deposits = 0),
     clients: [depositor, depositor],

@@ -166,6 +166,8 @@ export function entryCalls(node): Readonly<Record<string, Calls>> {
     },
     "quorate/sim": {
       simulate: [options({ clients: [run] })],
+      findFailure: [options({ clients: [run] })],
+      SimulationError: MADE_BY_QUORATE,
       startPostgres: [options()],
       startRedis: [options()],
       readRepro: [NEVER_CREATED],

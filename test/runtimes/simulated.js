@@ -13,11 +13,11 @@ const { setTimeout: sleep, setImmediate: nextTurn } = timers;
 const derive = promisify(scrypt);
 const logs = [pino(), pino(pino.destination({ sync: false }))];
 const RealDate = Date;
-const { simulate } = await import("quorate/sim");
+const { findFailure } = await import("quorate/sim");
 const { random } = Math;
 
 const ONE_RUN = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
-const runAlone = async (client, options) => (await simulate({ ...ONE_RUN, clients: [client], ...options })).failure;
+const runAlone = async (client, options) => (await findFailure({ ...ONE_RUN, clients: [client], ...options })).failure;
 
 const doors = room({
   name: "doors",

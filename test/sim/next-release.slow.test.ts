@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { fromReducer } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
-import { type LoadTools, simulate } from "@quorate/sim";
+import { type LoadTools, findFailure } from "@quorate/sim";
 
 /** Returns a release of the wallet machine. `fee` depends on the version in force. */
 function wallet(version: number, fee: (version: number) => number) {
@@ -40,11 +40,11 @@ const runs = {
 } as const;
 
 test("a release that keeps old versions as they were is upgraded to without a violation", async () => {
-  const { failure } = await simulate({ ...runs, next: [wallet(2, (version) => version)], seeds: 2 });
+  const { failure } = await findFailure({ ...runs, next: [wallet(2, (version) => version)], seeds: 2 });
   assert.equal(failure, null, failure?.text);
 });
 
 test("a release that changes what an old version does is found", async () => {
-  const { failure } = await simulate({ ...runs, next: [wallet(2, () => 2)], seeds: 4 });
+  const { failure } = await findFailure({ ...runs, next: [wallet(2, () => 2)], seeds: 4 });
   assert.match(failure?.invariant ?? "", /^[DEX]\d$/);
 });

@@ -12,7 +12,7 @@ import {
   type ClientTools,
   readRepro,
   replayRepro,
-  simulate,
+  findFailure,
   type SimulationOptions,
   writeFailure,
 } from "@quorate/sim";
@@ -38,7 +38,7 @@ async function simulated(
   plus: (sum: number, by: number) => number,
   add: (q: Quorate) => Promise<void>,
   changes: Partial<Pick<SimulationOptions, "faults" | "seed" | "seeds" | "replay">> = {},
-): ReturnType<typeof simulate> {
+): ReturnType<typeof findFailure> {
   let sure = 0;
   let perhaps = 0;
   const client = async (q: Quorate, { sleep, random, isLoaded }: ClientTools) => {
@@ -56,7 +56,7 @@ async function simulated(
       }
     }
   };
-  return simulate({
+  return findFailure({
     machines: [counter(plus)],
     clients: [client, client],
     invariants: [
@@ -164,7 +164,7 @@ async function simulatedBeside(beside: (tools: ClientTools) => unknown, faults: 
         });
     }
   };
-  return simulate({ machines: [COUNTER], clients: [client, client], faults, seconds: 3, nodes: 3, seeds: 3 });
+  return findFailure({ machines: [COUNTER], clients: [client, client], faults, seconds: 3, nodes: 3, seeds: 3 });
 }
 
 releaseTest("the list of faults names the clients of the user, by number among those that run", async () => {
@@ -187,14 +187,14 @@ test("a client that depends on something outside the run is found by the first r
 
 test("a machine of yours cannot have the name of one of Quorate's own", async () => {
   const machine = fromReducer({ name: "lock", version: 1, initial: 0, apply: (sum, by: number) => [sum + by, null] });
-  const { failure } = await simulate({ machines: [machine], clients: [], faults: [], seeds: 1 });
+  const { failure } = await findFailure({ machines: [machine], clients: [], faults: [], seeds: 1 });
   assert.match(failure!.witness, /two machines are named "lock"/u);
 });
 
 test("a keyed machine answers its clients", async () => {
   const machine = keyed(COUNTER);
   const add = (q: Quorate): Promise<number> => q.keyed(machine).at("key").call(2);
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     machines: [machine],
     clients: [
       async (q) => {

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
-import { simulate, startPostgres, startRedis } from "quorate/sim";
+import { findFailure, startPostgres, startRedis } from "quorate/sim";
 import { until } from "../../../bench/sites/local-sites.ts";
 import { REDIS } from "../../../sim/src/simulate/databases/redis/server.ts";
 import { CALM, connectPostgres, connectRedis, lacksPostgres, lacksRedis, query, runOnce } from "./servers.ts";
@@ -165,6 +165,6 @@ test("a database refuses a second name, a crash, and a wrong option", { skip: la
     [{ one: db, other: db }, /"one" and "other" are the same database/u],
     [{ db: { ...db, spared: false } }, /"db" cannot crash/u],
   ])
-    await assert.rejects(simulate({ ...CALM, processes }), { code: "BAD_OPTION", message });
+    await assert.rejects(findFailure({ ...CALM, processes }), { code: "BAD_OPTION", message });
   await assert.rejects(startRedis({ timeoutMs: 0 }), { message: /timeoutMs/u });
 });

@@ -1,7 +1,7 @@
 /** The simulator must find an anomaly at exactly the levels at which the chapter "Transaction Isolation" of Postgres's manual allows it. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { simulate, startPostgres } from "quorate/sim";
+import { findFailure, startPostgres } from "quorate/sim";
 import { IS_ABRIDGED } from "../../abridged.ts";
 import { connectPostgres, lacksPostgres, query } from "./servers.ts";
 
@@ -63,7 +63,7 @@ describe("the isolation levels of a simulated Postgres", { skip: lacksPostgres }
     for (const level of ["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]) {
       const isAllowed = allowedAt.includes(level);
       test(`${level} ${isAllowed ? "allows" : "prevents"} ${name}`, async () => {
-        const { failure, counts } = await simulate({
+        const { failure, counts } = await findFailure({
           nodes: 0,
           seeds: SEEDS,
           seconds: 1,

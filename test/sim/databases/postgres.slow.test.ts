@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { after, before, describe, test } from "node:test";
-import { simulate, startPostgres } from "quorate/sim";
+import { findFailure, startPostgres } from "quorate/sim";
 import postgres from "postgres";
 import { CALM, connectPostgres, lacksPostgres, POSTGRES_URL, query, runOnce, sleep, timed } from "./servers.ts";
 
@@ -175,7 +175,7 @@ describe("a simulated Postgres", { skip: lacksPostgres }, () => {
     }));
 
   test("serves begin and the invariants", async () => {
-    const { failure } = await simulate({
+    const { failure } = await findFailure({
       ...CALM,
       processes: { db },
       begin: () => query("DELETE FROM items WHERE id = 1").then(() => undefined),

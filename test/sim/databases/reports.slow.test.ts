@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { simulate, startRedis } from "quorate/sim";
+import { findFailure, startRedis } from "quorate/sim";
 import { bankOptions, startBankDatabase } from "./bank.ts";
 import { CALM, connectPostgres, connectRedis, lacksPostgres, lacksRedis, query, sleep } from "./servers.ts";
 
 /** Returns the lines of a run that fails after its clients, without their times. */
 async function reportOf(db, ...clients) {
-  const { failure } = await simulate({ ...CALM, processes: { db }, clients, invariants: [() => "the end"] });
+  const { failure } = await findFailure({ ...CALM, processes: { db }, clients, invariants: [() => "the end"] });
   assert.equal(failure?.witness, "the end", failure?.text);
   return failure.text
     .replaceAll(/^ +[\d.]+ s: /gmu, "")
@@ -21,14 +21,14 @@ describe("a report of Postgres", { skip: lacksPostgres }, () => {
 
   test("shows the lost update of the bank as two transfers, and its replay repeats it", async () => {
     // The first seed that fails needs two more transfers, which open the connections of the pools.
-    const { failure } = await simulate({ ...bankOptions(db, ""), seeds: 20, shrinkSeconds: Infinity });
+    const { failure } = await findFailure({ ...bankOptions(db, ""), seeds: 20, shrinkSeconds: Infinity });
     assert.match(failure!.witness, /the accounts hold \d+, not 300/u);
     assert.equal(failure!.text.match(/ → db: COMMIT → ok/gu)?.length, 2, failure!.text);
     assert.match(failure!.text, /web\d → db: SELECT cents FROM accounts WHERE id = \d → \{cents: 100\}/u);
     assert.match(failure!.text, /web\d → db: UPDATE accounts SET cents = \d+ WHERE id = \d → waits for web\d/u);
-    const replayed = await simulate({ ...bankOptions(db, ""), replay: failure!.replay });
+    const replayed = await findFailure({ ...bankOptions(db, ""), replay: failure!.replay });
     assert.equal(replayed.failure?.text, failure!.text);
-    const mended = await simulate({ ...bankOptions(db, "FOR UPDATE"), replay: failure!.replay, seeds: 1 });
+    const mended = await findFailure({ ...bankOptions(db, "FOR UPDATE"), replay: failure!.replay, seeds: 1 });
     assert.equal(mended.failure?.text, undefined);
   });
 
@@ -89,7 +89,7 @@ describe("a report of Postgres", { skip: lacksPostgres }, () => {
         await sleep(300);
       }
     };
-    const { failure } = await simulate({
+    const { failure } = await findFailure({
       ...CALM,
       faults: ["loss"],
       seeds: 50,
@@ -111,7 +111,7 @@ describe("a report of Postgres", { skip: lacksPostgres }, () => {
       await sleep(Number.parseInt(id, 16) % 20_000);
       await query("SELECT 2");
     };
-    const { failure } = await simulate({ ...CALM, seeds: 26, processes: { db }, clients: [client] });
+    const { failure } = await findFailure({ ...CALM, seeds: 26, processes: { db }, clients: [client] });
     assert.equal(failure?.invariant, "L1");
     assert.match(
       failure.witness,

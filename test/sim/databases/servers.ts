@@ -1,6 +1,6 @@
 /** What the tests of simulated databases share. */
 import assert from "node:assert/strict";
-import { type Database, type SimulationOptions, simulate } from "quorate/sim";
+import { type Database, type SimulationOptions, findFailure } from "quorate/sim";
 import { Redis } from "ioredis";
 import pg from "pg";
 import { POSTGRES } from "../../../sim/src/simulate/databases/postgres/server.ts";
@@ -55,7 +55,7 @@ export async function runOnce<T>(
 ): Promise<T> {
   let result: T;
   const client = async () => void (result = await work());
-  const { failure } = await simulate({ ...CALM, processes: { db }, clients: [client], ...options });
+  const { failure } = await findFailure({ ...CALM, processes: { db }, clients: [client], ...options });
   assert.equal(failure?.text, undefined);
   return result!;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { cbor, decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import { fromReducer, type MachineDefinition, recordImage, recordRestore, type Shape } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
-import { type ApplicationFault, type Failure, type LoadTools, simulate, tracePage } from "@quorate/sim";
+import { type ApplicationFault, type Failure, type LoadTools, findFailure, tracePage } from "@quorate/sim";
 
 /**
  * Finds a bug in a state machine. Two clients send it one command after the other.
@@ -26,7 +26,7 @@ async function failureOf<S extends Shape>(
         });
     }
   };
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     machines: [machine],
     clients: [client, client],
     faults,

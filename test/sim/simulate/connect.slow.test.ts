@@ -5,13 +5,13 @@ import { connect, createNode, startTestCluster } from "quorate";
 import { createClient } from "quorate/client";
 import { connect as connectLite } from "quorate/lite";
 import { createNodeClock } from "quorate/log/node";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { findChunk } from "../../quorate/built-internals.ts";
 import { limitMs } from "../../real-time.ts";
 
 const { dialWebSocket } = createRequire(import.meta.url)(findChunk("dialWebSocket"));
 const ONE_RUN = { faults: [], seeds: 1, nodes: 1, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
-const runAlone = (client, options = {}) => simulate({ ...ONE_RUN, clients: [client], ...options });
+const runAlone = (client, options = {}) => findFailure({ ...ONE_RUN, clients: [client], ...options });
 const OWN_LINE = String.raw`at \S+\.slow\.test\.ts(?:\.mjs)?:\d+`;
 
 test("connect() reaches the simulated nodes, shares the faults of its process, and ends with it", async () => {

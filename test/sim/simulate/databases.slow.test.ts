@@ -6,7 +6,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { replicateSqlite, sqliteStore } from "quorate/sqlite";
 import { writeProject } from "./modules/project.ts";
 
@@ -31,7 +31,7 @@ test("a write to a real database fails the run, and changes nothing", async (t) 
     () => prepared.run(),
     () => new DatabaseSync(":memory:").exec(`ATTACH '${path}' AS shop; DELETE FROM shop.orders`),
   ]) {
-    const { failure } = await simulate({
+    const { failure } = await findFailure({
       ...CALM,
       clients: [
         async () => {
@@ -60,7 +60,7 @@ test("the database of an entry is private, and a crash keeps exactly its commits
   const counts = (globalThis.counts = []);
   t.after(() => delete globalThis.counts);
   const begin = () => void (counts.length = 0);
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...CALM,
     seeds: 2,
     seconds: 3,
@@ -83,7 +83,7 @@ test("a run may read a real database, and write to memory, to a new file and to 
     }
   }
   const begin = () => copyFileSync(path, join(folder, "copy.db"));
-  const { failure } = await simulate({ ...CALM, begin, clients: [client] });
+  const { failure } = await findFailure({ ...CALM, begin, clients: [client] });
   assert.equal(failure, null, failure?.text);
 });
 
@@ -107,7 +107,7 @@ test("replicas of SQLite have private files, which survive a crash but not the r
     counts.push((await db.read(COUNT)).rows[0].count);
     return null;
   }
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...CALM,
     nodes: 1,
     print: (text) => printed.push(text),
@@ -132,7 +132,13 @@ test("a correct program on SQLite passes under faults", async (t) => {
     for (; db && isLoaded(); await sleep(300))
       await db.exec("CREATE TABLE IF NOT EXISTS t (a); INSERT INTO t VALUES (random())").then(() => written++, ignore);
   }
-  const { failure } = await simulate({ seeds: 4, seconds: 2, shrinkSeconds: 0, print() {}, clients: [client, client] });
+  const { failure } = await findFailure({
+    seeds: 4,
+    seconds: 2,
+    shrinkSeconds: 0,
+    print() {},
+    clients: [client, client],
+  });
   assert.equal(failure, null, failure?.text);
   assert.ok(written > 0);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromReducer } from "@quorate/machine";
-import { type SimulationOptions, simulate } from "@quorate/sim";
+import { type SimulationOptions, findFailure } from "@quorate/sim";
 
 const machine = fromReducer({ name: "tally", version: 1, initial: 0, apply: (sum, add: number) => [sum + add, null] });
 
@@ -10,7 +10,7 @@ test("by default, each seed lets the machines of an application meet faults of t
   const seed = 3;
   let runs = 0;
   const options: SimulationOptions = { machines: [machine], clients: [], seconds: 2, settleSeconds: 0, print() {} };
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...options,
     seed,
     seeds: 1,
@@ -20,6 +20,6 @@ test("by default, each seed lets the machines of an application meet faults of t
     invariants: [async () => (runs > 2 ? "stop" : null)],
   });
   assert.ok(failure!.faults.length > 0, failure!.text);
-  const again = await simulate({ ...options, invariants: [async () => "stop"], replay: failure!.replay });
+  const again = await findFailure({ ...options, invariants: [async () => "stop"], replay: failure!.replay });
   assert.deepEqual(again.failure!.faults, failure!.faults);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { room } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
-import { simulate } from "@quorate/sim";
+import { findFailure } from "@quorate/sim";
 
 const accountsWith = (migrations) =>
   room({ name: "accounts", state: { sum: 0 }, migrations, methods: { add: (c, cents) => (c.state.sum += cents) } });
@@ -14,7 +14,7 @@ function run(migrate) {
       tx.room(accounts).at("ann").add(-5);
       tx.room(accounts).at("ben").add(5);
     });
-  return simulate({
+  return findFailure({
     app: { accounts },
     deploys: [{ accounts: accountsWith({ migrate }) }],
     begin: transfer,
@@ -53,7 +53,7 @@ test("methods get the date, clones of drafts, and random numbers that the seed r
     draws.push(await q.room(dice).at("a").draw());
   };
   const options = { app: { dice }, begin, clients: [], faults: ["kill"], seconds: 0, settleSeconds: 0 };
-  assert.equal((await simulate({ ...options, seeds: 2 })).failure, null);
+  assert.equal((await findFailure({ ...options, seeds: 2 })).failure, null);
   const [first, repeated, other] = draws;
   assert.deepEqual(repeated, first);
   assert.equal(new Set([...first, ...other]).size, 12);
@@ -72,6 +72,6 @@ test("a method that puts an object in two places fails in a simulation too", asy
   const pick = (c) => void (c.state.current = c.state.orders[0]);
   const shops = room({ name: "shops", state: { orders: [{}], current: null }, methods: { pick } });
   const options = { app: { shops }, clients: [], faults: ["kill"], seconds: 0, settleSeconds: 0, seeds: 2 };
-  const { failure } = await simulate({ ...options, begin: (q) => q.room(shops).at("a").pick(), print() {} });
+  const { failure } = await findFailure({ ...options, begin: (q) => q.room(shops).at("a").pick(), print() {} });
   assert.match(failure.witness, /cannot be stored at both .*"orders".*"current"/u);
 });

@@ -20,10 +20,10 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import zlib from "node:zlib";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 const ONE_RUN = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
-const runAlone = (client, options = {}) => simulate({ ...ONE_RUN, clients: [client], ...options });
+const runAlone = (client, options = {}) => findFailure({ ...ONE_RUN, clients: [client], ...options });
 const OWN_LINE = String.raw`\S+\.slow\.test\.ts(?:\.mjs)?:\d+`;
 const EMPTY_WASM = new Uint8Array([0, 97, 115, 109, 1, 0, 0, 0]);
 

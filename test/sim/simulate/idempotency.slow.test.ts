@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromReducer, keyed, QuorateError, watchQuery } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 const reducer = { version: 1, initial: 0, apply: (sum: number, add: number) => [sum + add, sum + add] };
 const counter = fromReducer({ name: "counter", ...reducer });
@@ -23,7 +23,7 @@ test("a client that repeats its calls with an idempotency key counts each once, 
     };
   const clients = [count((q) => q.machine(counter)), count((q) => q.keyed(counters).at("a"))];
   const options = { seeds: 2, seconds: 3, shrinkSeconds: 0, print: () => undefined };
-  const { failure } = await simulate({ ...options, machines: [counter, counters], clients });
+  const { failure } = await findFailure({ ...options, machines: [counter, counters], clients });
   assert.equal(failure, null, failure?.text);
 });
 
@@ -67,13 +67,13 @@ test("named commands meet the faults of calls, and their appends arrive once and
     }
   };
   const options = { machines: [till], seconds: 3, shrinkSeconds: 0, print: () => undefined };
-  const withKeys = await simulate({
+  const withKeys = await findFailure({
     ...options,
     seeds: 2,
     clients: [ringer((number) => ({ idempotencyKey: `${number}` })), follower],
   });
   assert.equal(withKeys.failure, null, withKeys.failure?.text);
   assert.ok(followed > 0);
-  const unkeyed = await simulate({ ...options, faults: ["lost-reply"], clients: [ringer(() => ({}))] });
+  const unkeyed = await findFailure({ ...options, faults: ["lost-reply"], clients: [ringer(() => ({}))] });
   assert.match(unkeyed.failure.text, /till\.ring\(.*unknown/u);
 });

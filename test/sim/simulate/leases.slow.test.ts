@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 const ONE_RUN = { faults: [], seeds: 1, nodes: 1, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 
@@ -14,7 +14,7 @@ async function collectIds(seed: number): Promise<string[]> {
     if (number <= 2) await faults.crash();
   }
   const processes = { web: (life) => takeLease(connect("db.invalid:1"), life) };
-  const { failure } = await simulate({ ...ONE_RUN, seed, clients: [takeLease], processes });
+  const { failure } = await findFailure({ ...ONE_RUN, seed, clients: [takeLease], processes });
   assert.equal(failure?.text, undefined);
   return [...ids];
 }
@@ -37,7 +37,7 @@ test("a lease outlives its client without being a leak, and counts as a lock tha
   }
   const isHeld = async (q) => ((await q.lock.validate("kept", kept.token)) ? null : "the lease has ended");
   const print = (line: string) => lines.push(line);
-  const { failure, counts } = await simulate({ ...ONE_RUN, clients: [client], invariants: [isHeld], print });
+  const { failure, counts } = await findFailure({ ...ONE_RUN, clients: [client], invariants: [isHeld], print });
   assert.equal(failure?.text, undefined);
   assert.deepEqual([counts["locks held"], counts["locks lost"], counts["locks held at return"]], [2, 1, undefined]);
   assert.doesNotMatch(lines.join("\n"), /leak/u);
@@ -54,7 +54,7 @@ test("a pause outlasts a lease under which a client writes without a fence, and 
   }
   const isExact = async (q) =>
     Number((await q.kv.get("count"))?.text ?? 0) < acknowledged ? "an update is lost" : null;
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...ONE_RUN,
     seeds: 100,
     faults: ["client-stop"],

@@ -14,7 +14,7 @@ import tls from "node:tls";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { collectGarbage } from "../../collect-garbage.ts";
 import { writeProject } from "./modules/project.ts";
 
@@ -25,7 +25,7 @@ const HOST = "127.0.0.1";
 async function leaveBehind(work) {
   let open;
   const gate = new Promise((resolve) => (open = resolve));
-  const { failure } = await simulate({ ...ONE_RUN, processes: { web: () => void gate.then(work) } });
+  const { failure } = await findFailure({ ...ONE_RUN, processes: { web: () => void gate.then(work) } });
   assert.equal(failure, null, failure?.text);
   return open;
 }
@@ -77,7 +77,7 @@ for (const moment of ["between runs", "during a later run"])
     };
     const wake = await leaveBehind(() => attempts.map(attempt));
     if (moment === "between runs") wake();
-    else assert.equal((await simulate({ ...ONE_RUN, clients: [async () => wake()] })).failure, null);
+    else assert.equal((await findFailure({ ...ONE_RUN, clients: [async () => wake()] })).failure, null);
     // A real process takes longer than any of the attempts would.
     await once(spawn(process.execPath, ["-e", ""]), "exit");
     socket.write("GET /after HTTP/1.1\r\nHost: a\r\n\r\n");
@@ -91,10 +91,10 @@ for (const moment of ["between runs", "during a later run"])
 test("an entry that awaits an addon never resumes", (t) => {
   const addon = createRequire(import.meta.url).resolve("oxc-parser");
   const main = writeProject(t, {
-    "test.mjs": `import { simulate } from "quorate/sim";
+    "test.mjs": `import { findFailure } from "quorate/sim";
       globalThis.parser = await import(${JSON.stringify(addon)});
       const web = { entry: new URL("web.mjs", import.meta["url"]) };
-      console.log((await simulate({ nodes: 0, shrinkSeconds: 0, print() {}, processes: { web } })).failure.witness);`,
+      console.log((await findFailure({ nodes: 0, shrinkSeconds: 0, print() {}, processes: { web } })).failure.witness);`,
     "web.mjs": `try { await parser.parse("a.js", "a;".repeat(50_000)); } finally { console.log("resumed"); }`,
   });
   assert.match(runNode(main), /^a client waits for a native addon .* at web\.mjs:1.*\n$/u);
@@ -105,7 +105,7 @@ test("a listener on a thread of the test ends with its run", async (t) => {
   const worker = new Worker(echo, { eval: true, execArgv: [] });
   t.after(() => worker.terminate());
   const listener = t.mock.fn();
-  await simulate({
+  await findFailure({
     ...ONE_RUN,
     processes: { web: () => void worker.on("message", listener).once("message", listener) },
   });
@@ -120,11 +120,11 @@ test("a lookup that is imported by name is simulated, and one that was stored ea
     "test.mjs": `import { createHook } from "node:async_hooks";
       import { lookup } from "node:dns/promises";
       const stored = lookup;
-      const { simulate } = await import("quorate/sim");
+      const { findFailure } = await import("quorate/sim");
       let queries = 0, found;
       createHook({ init: (_id, type) => (queries += type === "GETADDRINFOREQWRAP") }).enable();
       const web = async () => { found = await lookup("localhost"); await stored("localhost"); };
-      const { failure } = await simulate({ nodes: 0, faults: [], shrinkSeconds: 0, print() {}, processes: { web } });
+      const { failure } = await findFailure({ nodes: 0, faults: [], shrinkSeconds: 0, print() {}, processes: { web } });
       console.log(queries, found.address, failure.witness);`,
   });
   assert.match(runNode(main), /^0 127\.0\.0\.1 .*quorate\/sim is imported before/u);
@@ -135,13 +135,13 @@ test("the name of a tool does not let a library of an entry start a process", as
     "web.cjs": `require("@babel/core");`,
     "node_modules/@babel/core/index.js": `require("child_process").execFileSync(process.execPath, ["-e", ""]);`,
   });
-  const { failure } = await simulate({ ...ONE_RUN, processes: { web: { entry } } });
+  const { failure } = await findFailure({ ...ONE_RUN, processes: { web: { entry } } });
   assert.match(failure?.witness, /starts a real process/u);
 });
 
 test("the thread of a log transport writes its lines, and ends with its process", (t) => {
   const main = writeProject(t, {
-    "test.mjs": `import { simulate } from "quorate/sim";
+    "test.mjs": `import { findFailure } from "quorate/sim";
       import pino from "pino";
       const threads = [];
       function web() {
@@ -149,7 +149,7 @@ test("the thread of a log transport writes its lines, and ends with its process"
         threads.push(transport.worker);
         pino(transport).info("hello");
       }
-      const { failure } = await simulate({ nodes: 0, faults: [], seeds: 1, print() {}, processes: { web } });
+      const { failure } = await findFailure({ nodes: 0, faults: [], seeds: 1, print() {}, processes: { web } });
       console.log(JSON.stringify({ failure, threads: threads.map(({ threadId }) => threadId) }));`,
   });
   assert.deepEqual(JSON.parse(runNode(main)), { failure: null, threads: [-1, -1] });
@@ -165,7 +165,7 @@ test("an HTTP connection that is open at the end of a run does not keep that run
     http.get("http://web/never-ends", (reply) => reply.resume()).on("error", () => undefined);
     await sleep(100);
   };
-  const { failure } = await simulate({ ...ONE_RUN, seeds: 5, processes: { web }, clients: [client] });
+  const { failure } = await findFailure({ ...ONE_RUN, seeds: 5, processes: { web }, clients: [client] });
   assert.equal(failure, null, failure?.text);
   await collectGarbage();
   assert.equal(servers[1].deref(), undefined);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { hostname } from "node:os";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { writeProject } from "./modules/project.ts";
 
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 3, settleSeconds: 0, shrinkSeconds: 0, print() {} };
@@ -11,7 +11,7 @@ const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 3, settleSeconds: 0, shr
 async function observe(t, options) {
   const seen = (globalThis.seen = []);
   t.after(() => delete globalThis.seen);
-  const { failure } = await simulate({ ...CALM, begin: () => void (seen.length = 0), ...options });
+  const { failure } = await findFailure({ ...CALM, begin: () => void (seen.length = 0), ...options });
   assert.equal(failure, null, failure?.text);
   return seen;
 }
@@ -43,9 +43,9 @@ for (const [place, enter] of Object.entries(PLACES)) {
 }
 
 test("a run fails if an invariant exits, or if a process fails at each start", async () => {
-  const checked = await simulate({ ...CALM, clients: [async () => {}], invariants: [async () => process.exit(0)] });
+  const checked = await findFailure({ ...CALM, clients: [async () => {}], invariants: [async () => process.exit(0)] });
   assert.match(checked.failure.witness, /ends the process at/u);
-  const looping = await simulate({ ...CALM, processes: { job: async () => process.exit(2) } });
+  const looping = await findFailure({ ...CALM, processes: { job: async () => process.exit(2) } });
   assert.match(looping.failure.text, /exits with the code 2/u);
 });
 
@@ -79,7 +79,7 @@ test("a dead module runs its exit listeners, and neither handlers nor pending wo
 test("a crash between a send and a write to a fake database is found", async () => {
   let next, mailed;
   const markSent = async () => void (next += 1);
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...CALM,
     seeds: 100,
     faults: ["kill"],

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromReducer, PersistentMap, room } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 const SMALL = {
   seeds: 1,
@@ -30,9 +30,9 @@ test("a report shows the entries of maps, and its saved run fails again", async 
     clients: [async (q) => assert.deepEqual(await q.machine(accounts).call(ANN), ANN)],
     invariants: [async (q) => ((await q.machine(accounts).read()).has("ann") ? "ann has an account" : null)],
   };
-  const { failure } = await simulate(options);
+  const { failure } = await findFailure(options);
   assert.match(failure.text, /PersistentMap \{ann: \{cents: 5\}\}/u);
-  const replayed = await simulate({ ...options, replay: JSON.parse(JSON.stringify(failure.replay)) });
+  const replayed = await findFailure({ ...options, replay: JSON.parse(JSON.stringify(failure.replay)) });
   assert.match(replayed.failure.text, /ann has an account/u);
 });
 
@@ -41,7 +41,7 @@ test("a report names the entry in which replicas differ", async () => {
   const machine = defineAccounts((map) => map.with("bob", { cents: cents++ }));
   const client = (q) => q.machine(machine).call(ANN);
   const begin = () => void (cents = 0);
-  const { failure } = await simulate({ ...SMALL, machines: [machine], clients: [client], begin, nodes: 3 });
+  const { failure } = await findFailure({ ...SMALL, machines: [machine], clients: [client], begin, nodes: 3 });
   assert.match(failure.text, /bob\.cents is \d+, not \d+/u);
 });
 
@@ -49,5 +49,5 @@ test("a deployed room refuses a map as an argument, and says why", async () => {
   const box = room({ name: "box", state: { content: null }, methods: { put: (c, it) => void (c.state.content = it) } });
   const client = (q) =>
     assert.rejects(q.room(box).at("a").put(ANN), { outcome: "not-applied", message: /PersistentMap, which only/u });
-  assert.equal((await simulate({ ...SMALL, app: { box }, clients: [client] })).failure, null);
+  assert.equal((await findFailure({ ...SMALL, app: { box }, clients: [client] })).failure, null);
 });

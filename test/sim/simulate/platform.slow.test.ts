@@ -9,12 +9,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { promisify, types } from "node:util";
-import { readRepro, simulate, writeFailure } from "@quorate/sim";
+import { readRepro, findFailure, writeFailure } from "@quorate/sim";
 import { fromReducer } from "@quorate/machine";
 import * as fc from "fast-check";
 
 const ONE_RUN = { faults: [], seeds: 1, seconds: 1, settleSeconds: 0, print() {} };
-const runAlone = (client, options = {}) => simulate({ ...ONE_RUN, nodes: 1, clients: [client], ...options });
+const runAlone = (client, options = {}) => findFailure({ ...ONE_RUN, nodes: 1, clients: [client], ...options });
 
 test("timers are virtual in a client, also in the callbacks of a lock", async () => {
   const { failure } = await runAlone(async (q, { faults }) => {
@@ -181,7 +181,7 @@ test("a long report keeps the calls and notes with the id that the invariant nam
     }
   }
   const invariants = [async () => '"seat 3." is wrong'];
-  const { failure } = await simulate({ clients: [client], invariants, faults: [], nodes: 1, shrinkSeconds: 0 });
+  const { failure } = await findFailure({ clients: [client], invariants, faults: [], nodes: 1, shrinkSeconds: 0 });
   assert.match(failure.text, /put\("seat 3\.".*\n.*client 1 mails the ticket for seat 3\. +\(\S+\.test\.ts/u);
   assert.doesNotMatch(failure.text, /seat 20/u);
 });

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "quorate";
-import { type ProcessTools, readRepro, simulate, writeFailure } from "quorate/sim";
+import { type ProcessTools, readRepro, findFailure, writeFailure } from "quorate/sim";
 
 const QUIET = { nodes: 0, shrinkSeconds: 0, print: () => undefined };
 const CALM = { ...QUIET, faults: [], seeds: 1, seconds: 1 };
 
 async function assertHolds(options: object) {
-  const { failure, counts } = await simulate({ ...CALM, processes: {}, ...options });
+  const { failure, counts } = await findFailure({ ...CALM, processes: {}, ...options });
   assert.equal(failure, null, failure?.text);
   return counts;
 }
@@ -115,7 +115,7 @@ test("a server serves on after it has returned, and the signal ends the load of 
       await sleep(1e9, null, { signal });
     },
   };
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...CALM,
     processes,
     clients: [
@@ -137,7 +137,7 @@ test("with nodes, processes use both Quorate and their network", async () => {
     },
     caller: ({ net }: ProcessTools) => net.send("server", "hello"),
   };
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...CALM,
     nodes: 1,
     processes,
@@ -161,9 +161,9 @@ test("mistakes in a process and in the options are named", async () => {
     { main: () => new Promise(() => undefined), witness: /a has not returned.*A server should return/u },
   ];
   for (const { main, witness } of rows)
-    assert.match((await simulate({ ...CALM, processes: { a: main } })).failure?.witness ?? "", witness);
+    assert.match((await findFailure({ ...CALM, processes: { a: main } })).failure?.witness ?? "", witness);
   const idle = { ...CALM, processes: { a() {} } };
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...idle,
     begin: async (q) => {
       await q.kv.get("a");
@@ -171,7 +171,7 @@ test("mistakes in a process and in the options are named", async () => {
   });
   assert.match(failure!.witness, /q\.kv needs Quorate/u);
   for (const wrong of [{ machines: [] }, { faults: ["wipe"] }, { processes: {} }, { processes: { a: 1 } }])
-    await assert.rejects(simulate({ ...idle, ...(wrong as object) }), { code: "BAD_OPTION" });
+    await assert.rejects(findFailure({ ...idle, ...(wrong as object) }), { code: "BAD_OPTION" });
 });
 
 test("a failure shrinks to the faults that it needs, and its report, picture and replay show them", async (t) => {
@@ -192,7 +192,7 @@ test("a failure shrinks to the faults that it needs, and its report, picture and
     }
     return { ...QUIET, seeds: 100, processes: { store, writer }, begin: () => acknowledged.clear() };
   };
-  const { failure } = await simulate({ ...program(false), shrinkSeconds: 20 });
+  const { failure } = await findFailure({ ...program(false), shrinkSeconds: 20 });
   assert.ok(failure!.faults.length <= 2, failure!.text);
   assert.match(
     failure!.text,
@@ -207,12 +207,12 @@ test("a failure shrinks to the faults that it needs, and its report, picture and
   );
   assert.match(readFileSync(pageFile, "utf8"), /class="m" data-k="put"/u);
   const replay = readRepro(reproFile);
-  assert.equal((await simulate({ ...program(false), replay })).failure?.text, failure!.text);
-  assert.equal((await simulate({ ...program(true), replay })).failure, null);
+  assert.equal((await findFailure({ ...program(false), replay })).failure?.text, failure!.text);
+  assert.equal((await findFailure({ ...program(true), replay })).failure, null);
 });
 
 test("an invariant that returns true fails with a text that says what to return", async () => {
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     nodes: 0,
     seeds: 1,
     faults: [],

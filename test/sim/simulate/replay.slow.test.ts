@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RELEASE } from "@quorate/base";
 import { fromReducer } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 const SMALL = { faults: [], seeds: 3, seconds: 0, nodes: 1, shrinkSeconds: 0 };
 const viaJson = (value) => JSON.parse(JSON.stringify(value));
@@ -10,7 +10,7 @@ const unnamed = (saved) => viaJson({ ...saved, release: undefined, build: undefi
 
 async function simulated(options) {
   const printed = [];
-  const result = await simulate({ ...options, print: (text) => printed.push(text) });
+  const result = await findFailure({ ...options, print: (text) => printed.push(text) });
   return { ...result, notice: printed.find((text) => text.includes("cannot be repeated exactly")) };
 }
 

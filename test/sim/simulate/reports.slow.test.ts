@@ -4,12 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { runInThisContext } from "node:vm";
 import * as fc from "fast-check";
 import { compare, operation } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 const CALM = { nodes: 0, faults: [], seeds: 1, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 
 async function fail(options) {
-  const { failure } = await simulate({ ...CALM, ...options });
+  const { failure } = await findFailure({ ...CALM, ...options });
   assert.ok(failure !== null);
   return failure;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, fromReducer, operation, queue, refuse, room, typed } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { repeat } from "../user-bugs/common.ts";
 
 const SMALL = { seeds: 1, nodes: 1, seconds: 1, settleSeconds: 0, shrinkSeconds: 0 };
@@ -14,7 +14,7 @@ const repeating =
 
 async function simulated(options) {
   const printed = [];
-  const result = await simulate({ ...SMALL, ...options, print: (text) => printed.push(text) });
+  const result = await findFailure({ ...SMALL, ...options, print: (text) => printed.push(text) });
   return { ...result, printed: printed.join("\n") };
 }
 

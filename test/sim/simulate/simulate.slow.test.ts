@@ -6,7 +6,7 @@ import { keyed } from "@quorate/keyed";
 import { fromReducer, refuse, type Room } from "@quorate/machine";
 import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import type { Quorate } from "@quorate/sdk";
-import { type SimulationOptions, simulate } from "@quorate/sim";
+import { type SimulationOptions, findFailure } from "@quorate/sim";
 import {
   announce,
   discover,
@@ -70,7 +70,7 @@ const right = bank(async (q, from, to, count) => {
 
 test("transactions between rooms keep the sum under faults and moves", async () => {
   for (const options of [{ seeds: 2 }, { seeds: 1, faults: ["move"] as const }])
-    assert.equal((await simulate({ ...right, ...options })).failure?.text, undefined);
+    assert.equal((await findFailure({ ...right, ...options })).failure?.text, undefined);
 });
 
 test("a mistake that needs no fault shrinks to one call, which can be replayed", async () => {
@@ -81,13 +81,13 @@ test("a mistake that needs no fault shrinks to one call, which can be replayed",
       .call(q.keyed(accounts).at(to), to === "eve" ? 9 : 10)
       .commit(),
   );
-  const { failure } = await simulate(wrong);
+  const { failure } = await findFailure(wrong);
   assert.match(
     failure!.text,
     /^U1 in seed 1: the sum is 299\n.* client \d: atomic\(\)\.call\(accounts\.at\("ben"\), -10\).*succeeded: true.*$/u,
   );
   assert.deepEqual(
-    (await simulate({ ...wrong, replay: JSON.parse(JSON.stringify(failure!.replay)) })).failure,
+    (await findFailure({ ...wrong, replay: JSON.parse(JSON.stringify(failure!.replay)) })).failure,
     failure,
   );
 });
@@ -107,7 +107,7 @@ test("a machine that throws, one that is not deterministic, and a client that ke
           () => undefined,
           () => undefined,
         );
-    return (await simulate({ machines: [rooms], clients: [client], faults: [], seeds: 1, seconds: 0 })).failure
+    return (await findFailure({ machines: [rooms], clients: [client], faults: [], seeds: 1, seconds: 0 })).failure
       ?.invariant;
   };
   assert.equal(await find(() => assert.fail("broken")), "X3");
@@ -132,7 +132,7 @@ test("an effect that its target always refuses is a failure", async () => {
     }),
   );
   const begin = (q: Quorate) => q.keyed(debts).at("ann").call(1);
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     machines: [accounts, debts],
     begin,
     clients: [],
@@ -147,7 +147,7 @@ test("an effect that its target always refuses is a failure", async () => {
 });
 
 test("wrong options are refused, and the option `machine` with advice that works", async () => {
-  await assert.rejects(simulate({ ...right, faults: ["crash" as never] }), {
+  await assert.rejects(findFailure({ ...right, faults: ["crash" as never] }), {
     code: "BAD_OPTION",
     message: /client-kill/u,
   });
@@ -161,11 +161,11 @@ test("wrong options are refused, and the option `machine` with advice that works
     { machine: accounts, next: accounts },
     { machine: accounts, machines: [accounts] },
   ])
-    await assert.rejects(simulate({ ...options, ...wrong } as never), {
+    await assert.rejects(findFailure({ ...options, ...wrong } as never), {
       code: "BAD_OPTION",
       message: /no option machine\. Pass machines: \[yourMachine\], and make next a list/u,
     });
-  const { failure } = await simulate({ ...options, machines: [accounts], next: [accounts] });
+  const { failure } = await findFailure({ ...options, machines: [accounts], next: [accounts] });
   assert.equal(failure, null, failure?.text);
 });
 
@@ -178,8 +178,11 @@ test("unknown options, also of a process, and surplus arguments are refused", as
     { values: [options, { seeds: 5 }], message: /further argument/u },
   ];
   for (const { values, message } of rows)
-    await assert.rejects(Reflect.apply(simulate, undefined, values), { code: "BAD_OPTION", message });
-  const { failure } = await simulate({ ...options, processes: { a: ({ random }) => void random(undefined as never) } });
+    await assert.rejects(Reflect.apply(findFailure, undefined, values), { code: "BAD_OPTION", message });
+  const { failure } = await findFailure({
+    ...options,
+    processes: { a: ({ random }) => void random(undefined as never) },
+  });
   assert.match(failure!.witness, /random: what must be a number/u);
 });
 
@@ -275,7 +278,7 @@ test("the recipes run under faults, and a seed repeats their random choices", as
       await Promise.all(background);
     }
   };
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     machines: [tally],
     async begin(q) {
       runs = [];
@@ -329,10 +332,11 @@ test("rooms are upgraded under faults, and a wrong upgrade is found", async () =
   const options = { ...transfers, invariants: [total], settleSeconds: 0 };
   const added = keyed(fromReducer({ ...tally.reducer, name: "added" }));
   const next = [inCents((sum) => sum * 100), tally, added];
-  assert.equal((await simulate({ ...options, next, seeds: 2 })).failure?.text, undefined);
+  assert.equal((await findFailure({ ...options, next, seeds: 2 })).failure?.text, undefined);
 
   const find = async (rooms: NonNullable<SimulationOptions["machines"]>[number]) =>
-    (await simulate({ ...options, next: [rooms, tally], replay: { seed: 1, faults: [], calls: null } })).failure!.text;
+    (await findFailure({ ...options, next: [rooms, tally], replay: { seed: 1, faults: [], calls: null } })).failure!
+      .text;
   assert.match(await find(inCents((sum) => sum)), /^U1 in seed 1: the sum is 300\n[^]* s: upgrade of /u);
   assert.match(await find(inCents(() => assert.fail("broken"))), /^X3 .*broken/u);
   const ignoresVersion = inCents(
@@ -340,5 +344,8 @@ test("rooms are upgraded under faults, and a wrong upgrade is found", async () =
     () => 100,
   );
   assert.match(await find(ignoresVersion), /^D5 /u);
-  await assert.rejects(simulate({ ...options, next: [tally] }), { code: "BAD_OPTION", message: /lacks.*"accounts"/u });
+  await assert.rejects(findFailure({ ...options, next: [tally] }), {
+    code: "BAD_OPTION",
+    message: /lacks.*"accounts"/u,
+  });
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromReducer, keyed, watchQuery } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { repeat } from "../user-bugs/common.ts";
 
 const reducer = {
@@ -32,7 +32,7 @@ test("under faults, a followed query neither repeats an answer nor goes back, an
       await repeat(isLoaded, step, 100);
       await watch.return();
     };
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     machines: [counter, counters],
     clients: [clientOf((q) => q.machine(counter)), clientOf((q) => q.keyed(counters).at("a"))],
     seed: 1,

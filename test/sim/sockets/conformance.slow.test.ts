@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { HTTP_BEHAVIOURS } from "./http-behaviours.ts";
 import { NET_BEHAVIOURS } from "./net-behaviours.ts";
 
@@ -35,7 +35,7 @@ for (const behaviour of [...NET_BEHAVIOURS, ...HTTP_BEHAVIOURS]) {
 
   test(`virtual: ${behaviour.what}`, async () => {
     let started;
-    const { failure, counts } = await simulate({
+    const { failure, counts } = await findFailure({
       nodes: 0,
       seeds: 2,
       seconds: 1,

@@ -4,7 +4,7 @@ import http from "node:http";
 import net from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { IS_ABRIDGED, sampleRows } from "../../abridged.ts";
 
 const QUIET = { nodes: 0, seconds: 2, shrinkSeconds: 0, print() {} };
@@ -13,7 +13,7 @@ const closing = (socket) => new Promise((resolve) => socket.on("close", resolve)
 const echo = () => void net.createServer((socket) => socket.on("error", ignore).pipe(socket)).listen(7);
 
 async function assertMet(conditions, options) {
-  const { failure, counts } = await simulate({ ...QUIET, ...options });
+  const { failure, counts } = await findFailure({ ...QUIET, ...options });
   assert.equal(failure?.text, undefined);
   for (const condition of conditions) assert.ok(counts[condition] > 0, `${condition}: ${JSON.stringify(counts)}`);
   return counts;
@@ -79,9 +79,9 @@ for (const fault of sampleRows(["loss", "kill", "pause", "slow-link", "power-los
         },
       },
     };
-    const { failure } = await simulate(options);
+    const { failure } = await findFailure(options);
     assert.equal(failure?.witness, "charged twice");
-    assert.deepEqual((await simulate({ ...options, replay: failure.replay })).failure?.faults, failure.faults);
+    assert.deepEqual((await findFailure({ ...options, replay: failure.replay })).failure?.faults, failure.faults);
   });
 
 test("a kill closes an idle connection, but a power cut leaves it half open until its peer writes", async () => {

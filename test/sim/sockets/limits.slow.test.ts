@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import tls from "node:tls";
 import express from "express";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { adviseOnTarget } from "../../../sim/src/simulate/platform/sockets/limits.ts";
 import { writeProject } from "../simulate/modules/project.ts";
 
@@ -20,7 +20,7 @@ const HOST = "127.0.0.1";
 
 async function findWitness(attempt) {
   const web = () => (async () => attempt())().catch(() => null);
-  return (await simulate({ ...ONE_RUN, processes: { web } })).failure?.witness ?? "none";
+  return (await findFailure({ ...ONE_RUN, processes: { web } })).failure?.witness ?? "none";
 }
 
 test("each limit fails the run with advice, even if the code catches the error, and nothing real is reached", async (t) => {

@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { connect, TLSSocket } from "node:tls";
 import axios from "axios";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { WebSocket as Ws, WebSocketServer } from "ws";
 
 const NAME = "api.payments.test";
@@ -48,6 +48,6 @@ for (const [kind, { createServer }] of Object.entries({ http, https }))
         async () =>
           assert.deepEqual([await call(), await call()], [NAME, NAME], name),
     );
-    const { failure } = await simulate({ ...ONE_RUN, processes: { [NAME]: provider }, invariants });
+    const { failure } = await findFailure({ ...ONE_RUN, processes: { [NAME]: provider }, invariants });
     assert.equal(failure, null, failure?.text);
   });

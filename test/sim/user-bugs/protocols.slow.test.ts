@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { sampleRows } from "../../abridged.ts";
 import { LEASES } from "./protocols/leases.ts";
 import { PAXOS } from "./protocols/paxos.ts";
@@ -13,14 +13,14 @@ const QUIET = { nodes: 0, shrinkSeconds: 0, print: () => undefined };
 for (const [name, { program, bugs }] of sampleRows(Object.entries({ PAXOS, RAFT, TWO_PHASE_COMMIT, LEASES }))) {
   test(`the default search finds each bug of ${name}, and passes the correct protocol`, async (t) => {
     for (const [bug, seed] of Object.entries(bugs)) {
-      const hinted = await simulate({ ...program(bug), ...QUIET, seed, seeds: 1 });
-      const failure = hinted.failure ?? (await simulate({ ...program(bug), ...QUIET })).failure;
+      const hinted = await findFailure({ ...program(bug), ...QUIET, seed, seeds: 1 });
+      const failure = hinted.failure ?? (await findFailure({ ...program(bug), ...QUIET })).failure;
       assert.equal(failure?.invariant, "U1", `${bug}: ${failure?.text ?? "it was not found"}`);
       if (failure.replay.seed !== seed) t.diagnostic(`give this bug the seed ${failure.replay.seed}: ${bug}`);
-      const fixed = await simulate({ ...program(null), ...QUIET, seed: failure.replay.seed, seeds: 1 });
+      const fixed = await findFailure({ ...program(null), ...QUIET, seed: failure.replay.seed, seeds: 1 });
       assert.equal(fixed.failure, null, fixed.failure?.text);
     }
-    const { failure } = await simulate({ ...program(null), ...QUIET, ...(!process.env.ALL_SEEDS && { seeds: 22 }) });
+    const { failure } = await findFailure({ ...program(null), ...QUIET, ...(!process.env.ALL_SEEDS && { seeds: 22 }) });
     assert.equal(failure, null, failure?.text);
   });
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { APPLICATION_FAULTS, simulate } from "quorate/sim";
+import { APPLICATION_FAULTS, findFailure } from "quorate/sim";
 import { sampleRows } from "../../abridged.ts";
 import { LOCK_BUGS } from "./locks.ts";
 import { LOG_BUGS } from "./logs.ts";
@@ -22,14 +22,14 @@ test("with its default runs, the simulator finds the bugs that users make, and p
     await t.test(bug, async () => {
       const quiet = { shrinkSeconds: 0, print: () => undefined, ...LISTED };
       // The default runs include this seed. Trying it first saves the runs before it, until the timing changes.
-      const hinted = await simulate({ ...program(true), ...quiet, seed, seeds: 1 });
-      const failure = hinted.failure ?? (await simulate({ ...program(true), ...quiet })).failure;
+      const hinted = await findFailure({ ...program(true), ...quiet, seed, seeds: 1 });
+      const failure = hinted.failure ?? (await findFailure({ ...program(true), ...quiet })).failure;
       assert.ok(failure !== null, "the default runs have missed this bug");
       if (failure.replay.seed !== seed) t.diagnostic(`give this bug the seed ${failure.replay.seed}: ${bug}`);
       assert.equal(failure.invariant, "U1", failure.text);
       assert.ok(failure.text.split("\n").length <= SCREEN_LINES, failure.text);
       const runs = process.env.ALL_SEEDS ? {} : { seed: failure.replay.seed, seeds: 1 };
-      const fixed = await simulate({ ...program(false), ...quiet, ...runs });
+      const fixed = await findFailure({ ...program(false), ...quiet, ...runs });
       assert.equal(fixed.failure, null, fixed.failure?.text);
     });
   }

@@ -4,7 +4,7 @@
  */
 import assert, { AssertionError } from "node:assert/strict";
 import { test } from "node:test";
-import { type SimulationOptions, simulate } from "quorate/sim";
+import { type SimulationOptions, findFailure } from "quorate/sim";
 import { releaseTest } from "../../abridged.ts";
 
 type Urls = Readonly<Record<string, string>>;
@@ -62,13 +62,13 @@ function witnessOf(error: unknown): string {
 
 for (const { name, seed, witness, declare } of BUGS) {
   void declare(`the simulator finds the bug ${name}`, async () => {
-    const { failure } = await simulate({ ...(await optionsOf(name, true)), seed, seeds: 100 });
+    const { failure } = await findFailure({ ...(await optionsOf(name, true)), seed, seeds: 100 });
     assert.equal(failure?.invariant, "U1", failure?.text ?? "no failure");
     assert.match(failure.witness, witness);
   });
 
   releaseTest(`the corrected version of ${name} passes`, async () => {
-    const { failure } = await simulate({ ...(await optionsOf(name, false)), seeds: 20 });
+    const { failure } = await findFailure({ ...(await optionsOf(name, false)), seeds: 20 });
     assert.equal(failure?.text, undefined);
   });
 }

@@ -1,22 +1,11 @@
-import { argument, QuorateError } from "@quorate/base";
 import type { Repro } from "../../search/repro.ts";
 import { findDatabases } from "../databases/database.ts";
-import { NAMES } from "../faults/names.ts";
 import { hasClusterFault, hasSchedule, planRun } from "../faults/plan.ts";
 import { explainUnstruck } from "../faults/unstruck.ts";
 import { describeOtherReply } from "../story/statements/exchange.ts";
 import { CallTally } from "../story/call-tally.ts";
-import { loadModule } from "../run/deploys.ts";
-import {
-  type AnyOptions,
-  type ApplicationFault,
-  type ApplicationResult,
-  type ApplicationRun,
-  type ProcessOptions,
-  type SimulationOptions,
-} from "../options.ts";
+import type { AnyOptions, ApplicationFault, ApplicationResult, ApplicationRun } from "../options.ts";
 import { cpuSeconds, printToStderr } from "../platform/real-process.ts";
-import { HOST_FAULTS } from "../faults/mix.ts";
 import { repeatSavedRun } from "./replay.ts";
 import {
   addCounts,
@@ -33,66 +22,6 @@ import { runSaved } from "./run-saved.ts";
 import { listGains, SETUP_EVENTS } from "./shrink-budget.ts";
 import { COUNTED_IF_USED, showEvent } from "../story/story.ts";
 
-const isMachine = (value: unknown): boolean =>
-  typeof (value as { readonly create?: unknown } | null)?.create === "function";
-const machines = argument.listOf((value) => (isMachine(value) ? "" : "a state machine"));
-const seconds: argument.ArgumentRule = (value) =>
-  typeof value === "number" && value >= 0 && value <= 200 ? "" : "a number from 0 to 200";
-
-/** A test runner may have another class `URL`. */
-const isUrl = (value: unknown): boolean => typeof (value as Partial<URL> | null | undefined)?.href === "string";
-const mainOrModule: argument.ArgumentRule = (value) =>
-  typeof value === "function" || isUrl(value) ? "" : "a function or the URL of a module";
-const folder: argument.ArgumentRule = (value) =>
-  (typeof value === "string" && value !== "") || (isUrl(value) && (value as URL).protocol === "file:")
-    ? ""
-    : "a path or the URL of a folder";
-const recordOf =
-  (rule: argument.ArgumentRule): argument.ArgumentRule =>
-  (value) =>
-    argument.fields(Object.fromEntries(Object.keys(value ?? {}).map((name) => [name, rule])))(value);
-const settings = argument.options({
-  entry: (value) => (isUrl(value) ? "" : "the URL of a file"),
-  main: mainOrModule,
-  env: recordOf((value) => (value === undefined || typeof value === "string" ? "" : "a string")),
-  sharedFolders: argument.listOf(folder),
-  args: argument.listOf((value) => (typeof value === "string" ? "" : "a string")),
-  cwd: folder,
-  spared: (value) => (typeof value === "boolean" ? "" : "true or false"),
-});
-const oneProcess: argument.ArgumentRule = (value) => {
-  if (typeof value !== "object" || value === null || isUrl(value)) return mainOrModule(value);
-  const { entry, main, args, cwd } = value as ProcessOptions;
-  if (entry === undefined && (args ?? cwd) !== undefined) return "an object with entry, if it has args or cwd";
-  return (entry === undefined) === (main === undefined) ? "an object with either entry or main" : settings(value);
-};
-const processes: argument.ArgumentRule = (value) =>
-  Object.keys(value ?? {}).length === 0 ? "an object with at least one process" : recordOf(oneProcess)(value);
-
-const ARGUMENTS = {
-  options: argument.options({
-    machines,
-    next: machines,
-    app: argument.fields({}),
-    deploys: argument.listOf(argument.fields({})),
-    begin: argument.callback,
-    clients: argument.listOf(argument.callback),
-    processes,
-    invariants: argument.listOf(argument.callback),
-    faults: argument.listOf(argument.oneOf(...Object.keys(NAMES))),
-    seed: argument.wholeNumber(0),
-    seeds: argument.wholeNumber(1),
-    seconds,
-    settleSeconds: seconds,
-    nodes: argument.wholeNumber(0, 9),
-    conditions: argument.listOf(argument.text(1)),
-    shrinkSeconds: (value) => (typeof value === "number" && value >= 0 ? "" : "a number of 0 or more"),
-    print: argument.callback,
-    replay: (value) =>
-      typeof (value as { readonly seed?: unknown } | null)?.seed === "number" ? "" : "the replay of a failure",
-  }),
-};
-
 const SEEDS = 20;
 /**
  * Without nodes, runs are far cheaper, and bugs need rarer coincidences. So the default search goes on for this many events,
@@ -108,59 +37,6 @@ const WARNINGS_MAX = 10;
 /** Stands for all warnings about files, among those that were printed. */
 const ANY_FILE = "file";
 
-export function checkOptions(values: ArrayLike<unknown>): void {
-  const options = (values[0] ?? {}) as SimulationOptions;
-  if ((options as { readonly machine?: unknown }).machine !== undefined) {
-    const message =
-      "simulate: there is no option machine. Pass machines: [yourMachine], and make next a list too. " +
-      "Clients and invariants then call it by q.machine(yourMachine), or by q.keyed(yourMachine) if it is keyed.";
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
-  }
-  argument.checkArguments("simulate", ARGUMENTS, values);
-  if (options.clients === undefined && options.processes === undefined)
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      "simulate: clients is missing. Pass clients, processes or both.",
-    );
-  if (options.nodes === 0) checkWithoutNodes(options);
-  if (options.deploys !== undefined && options.app === undefined)
-    throw new QuorateError("BAD_OPTION", "not-applied", "simulate: deploys needs app, the first release.");
-  // A mistake in a release is the caller's, and no finding of a run.
-  for (const module of options.app === undefined ? [] : [options.app, ...(options.deploys ?? [])]) loadModule(module);
-  const { machines: first = [], next = first } = options;
-  const dropped = first.find(({ name }) => !next.some((machine) => machine.name === name));
-  if (dropped !== undefined) {
-    const message = `simulate: next lacks the machine "${dropped.name}". List all machines, also those that do not change.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
-  }
-}
-
-function checkWithoutNodes(options: SimulationOptions): void {
-  const needsNodes = (["machines", "next", "app"] as const).find((name) => options[name] !== undefined);
-  if (needsNodes !== undefined)
-    throw new QuorateError("BAD_OPTION", "not-applied", `simulate: ${needsNodes} needs Quorate, but nodes is 0.`);
-  const { faults = [] } = options;
-  if (faults.length > 0 && !faults.some((name) => HOST_FAULTS.includes(name))) {
-    const message = `simulate: with nodes: 0, none of these faults can strike. Choose from ${HOST_FAULTS.join(", ")}.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
-  }
-}
-
-function checkDatabases(options: AnyOptions): void {
-  const names = new Map<object, string>();
-  const refuse = (why: string): never => {
-    throw new QuorateError("BAD_OPTION", "not-applied", `simulate: ${why}`);
-  };
-  for (const [name, database] of findDatabases(options)) {
-    if (names.has(database))
-      refuse(`"${names.get(database)}" and "${name}" are the same database. Start one for each name.`);
-    if (options.processes![name]!.isSpared !== true)
-      refuse(`the database "${name}" cannot crash, so it must stay spared.`);
-    names.set(database, name);
-  }
-}
-
 interface WholeResult extends ApplicationResult {
   readonly failure: WholeFailure | null;
   readonly tally: CallTally;
@@ -170,7 +46,6 @@ interface WholeResult extends ApplicationResult {
 
 /** Repeats the option `replay`, or searches for a failure. Prints the summary if there is none. */
 export async function simulateApplication(options: AnyOptions): Promise<ApplicationResult> {
-  checkDatabases(options);
   const { replay, print = printToStderr } = options;
   const replayed = replay === undefined ? null : await replayApplication(options, replay);
   const { tally, unstruck, failure, ...result } = replayed ?? (await searchApplication(options));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { fromReducer } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
-import { type LoadTools, simulate } from "@quorate/sim";
+import { type LoadTools, findFailure } from "@quorate/sim";
 
 type Command = "open" | "close" | "write" | "look";
 const COMMANDS: readonly Command[] = ["write", "look", "open", "look", "write", "close", "look"];
@@ -36,7 +36,7 @@ test("a failure that needs four calls is shrunk to four calls", async () => {
     }
   };
   const clients = [client, client, client];
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     machines: [file],
     clients,
     faults: ["kill", "slow-link"],
@@ -54,7 +54,7 @@ test("a failure that needs four calls is shrunk to four calls", async () => {
 });
 
 test("a client program may end early, and a fault may then kill its process", async () => {
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     machines: [file],
     clients: [async () => undefined],
     faults: ["client-kill"],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { sampleRows } from "../../../abridged.ts";
 import { lacksPostgres, lacksRedis } from "../servers.ts";
 import { BUGS } from "./bugs.ts";
@@ -10,7 +10,7 @@ for (const { name, seed, witness } of sampleRows(BUGS)) {
   test(`the simulator finds the bug ${name}`, { skip: lacksPostgres || lacksRedis }, async (t) => {
     const { db, options } = await prepareScenario(name, true);
     t.after(() => db.stop());
-    const { failure } = await simulate({ ...options, seed, seeds: 100 });
+    const { failure } = await findFailure({ ...options, seed, seeds: 100 });
     assert.equal(failure?.invariant, "U1", failure?.text ?? "no failure");
     assert.match(failure.witness, witness);
   });

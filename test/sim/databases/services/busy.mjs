@@ -1,5 +1,5 @@
 /** Keeps a server busy for ever, in `setUp` or with a statement. It prints "busy" when that begins. */
-import { simulate, startPostgres, startRedis } from "quorate/sim";
+import { findFailure, startPostgres, startRedis } from "quorate/sim";
 import { Redis } from "ioredis";
 import pg from "pg";
 
@@ -20,4 +20,4 @@ async function loopInRedis(url = "redis://db") {
 
 const [start, loop] = name === "Postgres" ? [startPostgres, loopInPostgres] : [startRedis, loopInRedis];
 const db = await start(phase === "setUp" ? { setUp: loop } : {});
-await simulate({ nodes: 0, faults: [], processes: { db }, clients: [() => loop()] });
+await findFailure({ nodes: 0, faults: [], processes: { db }, clients: [() => loop()] });

@@ -1,7 +1,7 @@
 /** Simulates shop.mjs with a library, and prints a digest of all that each seed has seen. */
 import { createHash } from "node:crypto";
 import { createServer } from "node:http";
-import { simulate, startPostgres, startRedis } from "quorate/sim";
+import { findFailure, startPostgres, startRedis } from "quorate/sim";
 import pg from "pg";
 
 const [library, seed, seeds] = process.argv.slice(2);
@@ -61,7 +61,7 @@ const db = ["ioredis", "redis", "bullmq"].includes(library)
   ? await startRedis()
   : await startPostgres({ setUp: isQueue ? createQueue : createTable });
 const shop = { entry: new URL("shop.mjs", import.meta.url), env: { LIBRARY: library } };
-const { failure, counts } = await simulate({
+const { failure, counts } = await findFailure({
   nodes: 0,
   seed: Number(seed),
   seeds: Number(seeds),

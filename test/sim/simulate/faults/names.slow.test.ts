@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { room } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
-import { APPLICATION_FAULTS, simulate } from "@quorate/sim";
+import { APPLICATION_FAULTS, findFailure } from "@quorate/sim";
 import { HOST_FAULTS } from "../../../../sim/src/simulate/faults/mix.ts";
 import { NAMES } from "../../../../sim/src/simulate/faults/names.ts";
 import { runApplication } from "../../../../sim/src/simulate/run/run.ts";
@@ -53,7 +53,7 @@ test("each fault strikes if it is listed alone, with nodes and with processes, a
 
 test("one seed meets both a lag and a listed fault of the cluster, and the summary names what never struck", async () => {
   const printed: string[] = [];
-  const { failure, counts } = await simulate({
+  const { failure, counts } = await findFailure({
     ...SHORT,
     seconds: 2,
     seeds: 1,

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { IS_ABRIDGED } from "../../../abridged.ts";
 import { avoidNativeCopy, createFiles, describeTree, programs, runProgram } from "./programs.ts";
 
@@ -65,7 +65,7 @@ for (const { where, isShared, numRuns } of [
       let outcomes;
       const main = async () => void (outcomes = await runProgram(steps));
       const processes = { program: { main, sharedFolders: isShared ? [root] : [] } };
-      const { failure } = await simulate({ ...CALM, processes, begin: isShared ? reset : undefined });
+      const { failure } = await findFailure({ ...CALM, processes, begin: isShared ? reset : undefined });
       assert.equal(failure, null, failure?.text);
       for (const [index, outcome] of expected.entries()) assert.deepEqual(outcomes[index], outcome);
       assert.deepEqual(describeTree(".."), isShared ? expected.at(-1) : before, "the real files");

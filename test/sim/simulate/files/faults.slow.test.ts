@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { writeProject } from "../modules/project.ts";
 
 /**
@@ -24,7 +24,7 @@ function simulateCounter(t, faults: string[], save: string) {
   });
   const counter = (globalThis.counter = { acknowledged: 0, lives: 0, runs: 0 });
   t.after(() => delete globalThis.counter);
-  return simulate({
+  return findFailure({
     nodes: 0,
     seeds: 12,
     seconds: 4,

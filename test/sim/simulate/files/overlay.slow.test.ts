@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { ROOT } from "../../../runner/find.ts";
 import { writeProject } from "../modules/project.ts";
 
@@ -26,7 +26,7 @@ function writeService(t, code: string) {
 async function observe(t, options) {
   const seen = (globalThis.seen = []);
   t.after(() => delete globalThis.seen);
-  const { failure } = await simulate({ ...CALM, begin: () => void (seen.length = 0), ...options });
+  const { failure } = await findFailure({ ...CALM, begin: () => void (seen.length = 0), ...options });
   assert.equal(failure, null, failure?.text);
   return seen;
 }
@@ -85,7 +85,7 @@ test("only the writes within sharedFolders are real, also through a link", async
 test("a shared folder that does not exist is named", async (t) => {
   const { service, folder } = writeService(t, "");
   const processes = { service: { ...service, sharedFolders: [join(folder, "missing")] } };
-  const text = await simulate({ ...CALM, processes }).then(({ failure }) => failure?.text, String);
+  const text = await findFailure({ ...CALM, processes }).then(({ failure }) => failure?.text, String);
   assert.match(text, /sharedFolders of the process "service" names .*missing, which is not a folder/u);
 });
 
@@ -134,9 +134,9 @@ test("each form of mkstemp opens a new private file", async (t) => {
 test("functions that were stored before the simulator was loaded reach no real file", (t) => {
   const { folder, read } = writeService(t, "");
   const program = `const { writeFile, promises: { ...promises } } = require("node:fs");
-    const { simulate } = require(${JSON.stringify(join(ROOT, "dist/sim.js"))});
+    const { findFailure } = require(${JSON.stringify(join(ROOT, "dist/sim.js"))});
     async function run(client) {
-      const { failure } = await simulate({ ...${JSON.stringify(CALM)}, print() {}, clients: [client] });
+      const { failure } = await findFailure({ ...${JSON.stringify(CALM)}, print() {}, clients: [client] });
       if (failure !== null) console.log(failure.witness);
     }
     run(async () => {

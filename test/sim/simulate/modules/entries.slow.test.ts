@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { constants } from "node:os";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { APPLICATION_FAULTS, simulate } from "quorate/sim";
+import { APPLICATION_FAULTS, findFailure } from "quorate/sim";
 import { writeProject } from "./project.ts";
 
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
@@ -63,7 +63,7 @@ for (const [name, code] of Object.entries(PROGRAMS))
     Object.assign(globalThis, { report: (line) => (printed += `${line}\n`), isSuccessor: () => lives++ > 0 });
     t.after(() => delete globalThis.report && delete globalThis.isSuccessor);
     const begin = () => void ([printed, lives] = ["", 0]);
-    const { failure, counts } = await simulate({ ...CALM, begin, processes: { web: { entry, cwd, args } } });
+    const { failure, counts } = await findFailure({ ...CALM, begin, processes: { web: { entry, cwd, args } } });
     assert.equal(failure, null, failure?.text);
     assert.equal(printed, real.stdout);
     const firstExit = Object.keys(counts).find((each) => each.startsWith("exits"));
@@ -76,7 +76,7 @@ function simulateEntry(t, code, options) {
   });
   globalThis.shared = new Set();
   t.after(() => delete globalThis.shared);
-  return simulate({ ...CALM, begin: () => globalThis.shared.clear(), processes: { web: { entry } }, ...options });
+  return findFailure({ ...CALM, begin: () => globalThis.shared.clear(), processes: { web: { entry } }, ...options });
 }
 
 test("what would crash Node fails the run", async (t) => {

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { writeProject } from "./project.ts";
 
 async function run(entry) {
   const printed = [];
   const options = { faults: [], seeds: 1, nodes: 0, shrinkSeconds: 0, print: (text) => printed.push(text) };
-  const { failure } = await simulate({ ...options, processes: { web: { entry } } });
+  const { failure } = await findFailure({ ...options, processes: { web: { entry } } });
   return { witness: failure?.witness, warnings: printed.filter((text) => text.includes("warning")) };
 }
 

@@ -8,12 +8,12 @@ import { writeProject } from "./project.ts";
 
 const INSTALLED = fileURLToPath(new URL("../../../../node_modules", import.meta.url));
 /** Libraries change the built-in objects, so they get a process apart from the test runner. */
-const PROGRAM = `import { writeSync } from "node:fs"; import { pathToFileURL } from "node:url"; import { simulate } from "quorate/sim";
+const PROGRAM = `import { writeSync } from "node:fs"; import { pathToFileURL } from "node:url"; import { findFailure } from "quorate/sim";
   const failures = {};
   for (const name of process.argv.splice(2)) {
     globalThis.wanted = { name, isLoaded: false };
     const options = { nodes: 0, faults: [], seeds: 1, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
-    const { failure } = await simulate({ ...options, processes: { worker: pathToFileURL("worker.mjs") } });
+    const { failure } = await findFailure({ ...options, processes: { worker: pathToFileURL("worker.mjs") } });
     if (failure !== null || !wanted.isLoaded) failures[name] = failure?.witness ?? "it has exited";
   }
   writeSync(3, JSON.stringify(failures));`;

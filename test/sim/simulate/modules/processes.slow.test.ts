@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "quorate";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 import { collectGarbage } from "../../../collect-garbage.ts";
 import { writeProject } from "./project.ts";
 
@@ -28,7 +28,7 @@ test("a mutex in an imported module guards only its process, and the report name
       });`,
     "connection.js": CONNECTION,
   });
-  const { failure } = await simulate({
+  const { failure } = await findFailure({
     ...CALM,
     processes: { a: worker, b: worker },
     invariants: [async (q) => ((await q.kv.get("sum"))?.text === "2" ? null : 'an update of "sum" is lost')],
@@ -48,7 +48,7 @@ test("a process that dies within its own mutex starts anew, and has the classes 
     "connection.js": CONNECTION,
   });
   const invariants = [async (q) => ((await q.kv.get("same"))?.text === "true" ? null : "not the same class")];
-  const { failure } = await simulate({ ...CALM, processes: { worker }, invariants });
+  const { failure } = await findFailure({ ...CALM, processes: { worker }, invariants });
   assert.equal(failure, null, failure?.text);
 });
 
@@ -61,7 +61,7 @@ test("time and chance are simulated while a module loads, also if a run is the f
       export default () => shared.push([Math.round((Date.now() - beganMs) / 100), drawn]);`,
     "drawn.cjs": `module.exports = require("lodash/random")(1e9);`,
   });
-  const { failure } = await simulate({ ...CALM, nodes: 0, processes: { worker } });
+  const { failure } = await findFailure({ ...CALM, nodes: 0, processes: { worker } });
   assert.equal(failure, null, failure?.text);
   // The first seed runs twice.
   assert.deepEqual(seen, [
@@ -77,7 +77,7 @@ test("an error names its line, and a value from the module's own fast-check shri
       throw new Error("drew " + value);
     };`,
   });
-  const { failure } = await simulate({ ...CALM, nodes: 0, shrinkSeconds: 15, processes: { worker } });
+  const { failure } = await findFailure({ ...CALM, nodes: 0, shrinkSeconds: 15, processes: { worker } });
   assert.match(failure!.witness, /^Error: drew 10\n.*worker\.ts:6:13\)$/u);
 });
 
@@ -91,7 +91,7 @@ test("a process imports the libraries of a web service", async (t) => {
         shared.add(decode(encode(axios.getUri({ url: "/pay", params: { id: 1 } }))));
       };`,
   });
-  const { failure } = await simulate({ ...CALM, nodes: 0, processes: { worker } });
+  const { failure } = await findFailure({ ...CALM, nodes: 0, processes: { worker } });
   assert.equal(failure, null, failure?.text);
   assert.deepEqual([...seen], ["/pay?id=1"]);
 });
@@ -103,7 +103,7 @@ test("a library may await one of its own files while it loads", async (t) => {
       export default await readFile(new URL("data.txt", url), "utf8");`,
     "node_modules/reader/data.txt": "its data",
   });
-  assert.equal((await simulate({ ...CALM, nodes: 0, processes: { worker } })).failure?.witness, "its data");
+  assert.equal((await findFailure({ ...CALM, nodes: 0, processes: { worker } })).failure?.witness, "its data");
 });
 
 test("the modules of past runs are freed while the simulation goes on", async (t) => {
@@ -115,7 +115,7 @@ test("the modules of past runs are freed while the simulation goes on", async (t
     "state.cjs": "exports.state = {};",
   });
   let mostAlive = 0;
-  const simulation = simulate({ ...CALM, nodes: 0, seeds: 200, processes: { worker } });
+  const simulation = findFailure({ ...CALM, nodes: 0, seeds: 200, processes: { worker } });
   let isOver = false;
   const end = (): boolean => (isOver = true);
   simulation.then(end, end);
@@ -132,11 +132,14 @@ test("the modules of past runs are freed while the simulation goes on", async (t
 });
 
 test("a process is a function or a URL, and a mistake in its module is not the failure of a run", async (t) => {
-  await assert.rejects(simulate({ ...CALM, processes: { worker: "./worker.ts" as never } }), {
+  await assert.rejects(findFailure({ ...CALM, processes: { worker: "./worker.ts" as never } }), {
     message: /worker is a function or the URL of a module, not "\.\/worker\.ts"/u,
   });
-  await assert.rejects(simulate({ ...CALM, processes: { worker: writeProject(t, { "worker.ts": "export {};" }) } }), {
-    code: "BAD_OPTION",
-    message: /the process "worker" cannot be loaded: .*worker\.ts has no default export/u,
-  });
+  await assert.rejects(
+    findFailure({ ...CALM, processes: { worker: writeProject(t, { "worker.ts": "export {};" }) } }),
+    {
+      code: "BAD_OPTION",
+      message: /the process "worker" cannot be loaded: .*worker\.ts has no default export/u,
+    },
+  );
 });

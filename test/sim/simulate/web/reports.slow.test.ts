@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test } from "node:test";
-import { type LoadTools, type SimulationOptions, simulate } from "quorate/sim";
+import { type LoadTools, type SimulationOptions, findFailure } from "quorate/sim";
 import type { Trace } from "../../../../sim/src/search/trace/trace.ts";
 
 function payments(): void {
@@ -29,14 +29,14 @@ const SHOP: SimulationOptions = {
 };
 
 test("a lost reply shrinks to one fault, shows in the report and the picture, and replays", async () => {
-  const failure = (await simulate(SHOP)).failure!;
+  const failure = (await findFailure(SHOP)).failure!;
   assert.equal(failure.faults.length, 1, failure.text);
   assert.match(failure.text, /web 1 → payments: POST \/charge\/order\d+, 200, reply lost\n/u);
   assert.doesNotMatch(failure.text, /chunks|HTTP\/1/u);
   const { events } = (failure as unknown as { trace: Trace }).trace;
   assert.ok(events.some(({ kind, text }) => kind === "arrive" && text.startsWith("from web 1: POST /charge")));
   assert.ok(events.some(({ kind, text }) => kind === "lost" && text === "lost on the way to web 1: 200"));
-  const replayed = await simulate({
+  const replayed = await findFailure({
     ...SHOP,
     replay: JSON.parse(JSON.stringify(failure.replay)) as typeof failure.replay,
   });
@@ -48,7 +48,7 @@ test("a report shows only both ends of a poll", async () => {
     for (let count = 0; count < 30; count++) await (await fetch("http://payments/status")).text();
     return "it never changes";
   };
-  const { failure } = await simulate({ ...SHOP, faults: [], seconds: 1, invariants: [poll] });
+  const { failure } = await findFailure({ ...SHOP, faults: [], seconds: 1, invariants: [poll] });
   assert.deepEqual(failure?.text.match(/GET.*/gu), [
     "GET /status, 200",
     "GET /status, 200",
@@ -58,7 +58,7 @@ test("a report shows only both ends of a poll", async () => {
 
 test("a simulation fails if all connections of its load are refused", async () => {
   const processes = { ...SHOP.processes, "web 1": payAt("http://payments:81") };
-  const { failure } = await simulate({ ...SHOP, seeds: 2, processes });
+  const { failure } = await findFailure({ ...SHOP, seeds: 2, processes });
   assert.equal(failure?.invariant, "U13");
   assert.match(failure.witness, /payments:81 \(it listens at \[::\]:80\)/u);
 });
@@ -66,6 +66,6 @@ test("a simulation fails if all connections of its load are refused", async () =
 test("the summary names a port that has refused all connections", async () => {
   let summary = "";
   const processes = { ...SHOP.processes, "web 2": payAt("http://payments:81") };
-  await simulate({ ...SHOP, seeds: 1, faults: [], processes, print: (text) => (summary = text) });
+  await findFailure({ ...SHOP, seeds: 1, faults: [], processes, print: (text) => (summary = text) });
   assert.match(summary, /refused all connections: payments:81 [^,]*$/mu);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type ProcessTools, simulate } from "quorate/sim";
+import { type ProcessTools, findFailure } from "quorate/sim";
 import { writeProject } from "../modules/project.ts";
 
 const ONE_CALM_RUN = { nodes: 0, seeds: 1, seconds: 1, faults: [], print: () => undefined };
@@ -21,7 +21,7 @@ test("an entry file is the main module, has its own env, and needs no export", a
   const processes = Object.fromEntries(
     names.map((name) => [name, { entry: new URL(name, base), env: { ROLE: name } }]),
   );
-  assert.equal((await simulate({ ...ONE_CALM_RUN, processes })).failure, null);
+  assert.equal((await findFailure({ ...ONE_CALM_RUN, processes })).failure, null);
   assert.deepEqual(started, new Set(names));
 });
 
@@ -33,7 +33,7 @@ test("the env of a main function reaches neither other processes nor the test", 
     seen[name] = { role: process.env["OWN_ROLE"], hasPath: "PATH" in process.env };
   };
   const processes = { a: { main, env: { OWN_ROLE: "a" } }, b: { main, env: { PATH: undefined } }, c: main };
-  await simulate({ ...ONE_CALM_RUN, processes });
+  await findFailure({ ...ONE_CALM_RUN, processes });
   assert.deepEqual(seen, {
     a: { role: "a", hasPath: true },
     b: { role: undefined, hasPath: false },
@@ -63,7 +63,7 @@ for (const { nodes, seeds } of [
     const faults = ["kill", "client-kill", "power-loss", "blackout", "pause", "client-stop", "wall-jump"] as const;
     const processes = { fake: { main, spared: true }, web: main };
     assert.equal(
-      (await simulate({ nodes, seeds, settleSeconds: 0, faults, processes, print: () => undefined })).failure,
+      (await findFailure({ nodes, seeds, settleSeconds: 0, faults, processes, print: () => undefined })).failure,
       null,
     );
     assert.deepEqual(met, new Set(["web restarts", "web pauses", "web jumps"]));
@@ -78,5 +78,5 @@ test("wrong settings are refused before the first run", async () => {
     { web: { main, env: { PORT: 80 } }, message: /PORT is a string/u },
     { web: { main, spare: true }, message: /spared/u },
   ])
-    await assert.rejects(simulate({ ...ONE_CALM_RUN, processes: { web: web as never } }), { message });
+    await assert.rejects(findFailure({ ...ONE_CALM_RUN, processes: { web: web as never } }), { message });
 });

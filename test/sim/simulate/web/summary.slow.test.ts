@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test } from "node:test";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 /** Answers with the status in the path, or else not at all. */
 function web() {
@@ -15,7 +15,7 @@ async function request(urls, options) {
     for (const url of urls) await fetch(`http://${url}`, { signal: AbortSignal.timeout(500) }).catch(() => null);
   }
   const usual = { nodes: 0, seeds: 2, faults: ["wall-jump"], clients: [client], processes: { web, api: web } };
-  const { failure } = await simulate({ ...usual, print: (text) => (summary = text), ...options });
+  const { failure } = await findFailure({ ...usual, print: (text) => (summary = text), ...options });
   return { failure, summary };
 }
 

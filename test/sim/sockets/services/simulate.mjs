@@ -1,6 +1,6 @@
 /** Simulates the seeds of its arguments, and prints a digest of all that the clients of each have seen. */
 import { createHash } from "node:crypto";
-import { simulate } from "quorate/sim";
+import { findFailure } from "quorate/sim";
 
 // Loaded after the simulator and shared by all runs, so that its pool of masks meets the seeded random source.
 const { WebSocket } = await import("ws");
@@ -39,7 +39,7 @@ async function follow(_q, { isLoaded, sleep, hit }) {
   }
 }
 
-const { failure, counts } = await simulate({
+const { failure, counts } = await findFailure({
   nodes: 0,
   seed,
   seeds,
