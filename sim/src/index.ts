@@ -1,12 +1,12 @@
 /**
  * `quorate/sim`: a deterministic simulator. `simulate` runs your clients, machines and servers with real nodes in virtual
- * time, injects faults, and shrinks a failure to the faults that it needs (docs/guide/simulate.md).
+ * time, injects faults, and rejects with the report of a failure, shrunk to the faults that it needs (docs/guide/simulate.md).
  *
  * @example
  * ```ts
  * import { simulate } from "quorate/sim";
  *
- * const { failure } = await simulate({
+ * await simulate({
  *   clients: [
  *     async (q, { isLoaded, violated }) => {
  *       while (isLoaded()) {
@@ -18,7 +18,6 @@
  *     },
  *   ],
  * });
- * console.log(failure?.text);
  * ```
  * @packageDocumentation
  */

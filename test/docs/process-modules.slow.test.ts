@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { finished } from "../quorate/command.ts";
-import { exampleFolder, examplesOf } from "./run-examples.ts";
+import { exampleFolder, examplesOf, reportOf } from "./run-examples.ts";
 
 test("the guide's worker sends its mail twice, because each process has its own mutex", async () => {
   await using folder = exampleFolder();
@@ -13,8 +13,8 @@ test("the guide's worker sends its mail twice, because each process has its own 
   writeFileSync(join(folder.path, "worker.ts"), examples[index - 1]!);
   writeFileSync(join(folder.path, "program.ts"), examples[index]!);
   // It uses the build, because tsx would load the sources of Quorate once for `import` and once for `require`.
-  const { stdout, stderr } = await finished(
-    spawn(process.execPath, ["--import", "tsx", "program.ts"], { cwd: folder.path }),
+  const report = reportOf(
+    await finished(spawn(process.execPath, ["--import", "tsx", "program.ts"], { cwd: folder.path })),
   );
-  assert.match(stdout, /^U1 in seed 1: 2 mails were sent\n[^]*kv\.get.*worker\.ts:10\b/u, stderr);
+  assert.match(report, /^U1 in seed 1: 2 mails were sent\n[^]*kv\.get.*worker\.ts:10\b/u);
 });

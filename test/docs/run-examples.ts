@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -35,4 +36,11 @@ export function startExample(folder: string, program: string, endpoints: readonl
 /** Runs a program as {@link startExample} does, and waits until it ends. */
 export function runExample(folder: string, program: string, endpoints: readonly string[]): Promise<Ended> {
   return finished(startExample(folder, program, endpoints));
+}
+
+/** Returns the report of the uncaught `SimulationError` that has ended a program. */
+export function reportOf({ code, stdout, stderr }: Ended): string {
+  const [, report] = /^SimulationError: (.*?\n) {4}at simulate /msu.exec(stderr) ?? [];
+  assert.ok(code === 1 && report !== undefined, `no simulation has failed: ${stdout}${stderr}`);
+  return report;
 }

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { releaseTest } from "../abridged.ts";
 import { finished } from "../quorate/command.ts";
 import { V8_FLAGS } from "../v8-flags.ts";
-import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
+import { exampleFolder, examplesOf, reportOf, runExample } from "./run-examples.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -24,8 +24,8 @@ releaseTest("the bank's two mistakes are found and made small, and the bank with
 
 test("the guide's bug is found, and its amount shrinks to one cent", async () => {
   await using folder = exampleFolder();
-  const { stdout, stderr } = await runExample(folder.path, examplesOf("guide/simulate.md")[0]!, []);
-  assert.match(stdout, /^U1 in seed \d+: the accounts hold -1 together\n.* draws 1 .*\n.*ann", -1.*\n.*\n$/u, stderr);
+  const report = reportOf(await runExample(folder.path, examplesOf("guide/simulate.md")[0]!, []));
+  assert.match(report, /^U1 in seed \d+: the accounts hold -1 together\n.* draws 1 .*\n.*ann", -1.*\n.*\n$/u);
 });
 
 test("the guide's transaction mends that bug", async () => {
@@ -35,14 +35,14 @@ test("the guide's transaction mends that bug", async () => {
     .replace("{ QuorateError }", "{ operation, QuorateError }")
     .replace(/await q\.kv\.increment.*\n.*\n/u, transaction!)
     .replace("clients:", "seeds: 4, clients:");
-  const { stdout, stderr } = await runExample(folder.path, mended, []);
-  assert.equal(stdout, "undefined\n", stderr);
+  const { code, stderr } = await runExample(folder.path, mended, []);
+  assert.equal(code, 0, stderr);
   assert.match(stderr, /no failure in 4 runs.*unknown outcomes: [1-9]/su);
 });
 
 test("the guide's scripted pause loses the lock", async () => {
   await using folder = exampleFolder();
-  const { stdout, stderr } = await runExample(folder.path, examplesOf("guide/simulate.md")[1]!, []);
-  assert.equal(stdout, "null\n", stderr);
+  const { code, stderr } = await runExample(folder.path, examplesOf("guide/simulate.md")[1]!, []);
+  assert.equal(code, 0, stderr);
   assert.match(stderr, /locks lost: 1/u);
 });

@@ -21,5 +21,8 @@ async function simulateService(code: string): Promise<string> {
 
 test("the guide's service loses its file at a power loss, unless it syncs", async () => {
   assert.match(await simulateService(service!), /SyntaxError[^]*loses power.* unsynced data of tickets\.json/u);
-  assert.match(await simulateService(service!.replace("stringify(state)", "$&, { flush: true }")), /^no failure/u);
+  assert.match(
+    await simulateService(service!.replace("stringify(state)", "$&, { flush: true }")),
+    /^simulate: no failure/u,
+  );
 });

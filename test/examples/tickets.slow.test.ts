@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 import { freePorts } from "quorate";
 import { releaseTest } from "../abridged.ts";
-import { exampleFolder } from "../docs/run-examples.ts";
+import { exampleFolder, reportOf } from "../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
 import { finished, quorate, up } from "../quorate/command.ts";
 import { limitMs, limitText } from "../real-time.ts";
@@ -33,11 +33,9 @@ releaseTest("the mistake in the refund that the README suggests is found, and sh
   cpSync(EXAMPLE, folder.path, { recursive: true });
   const [mistake] = /\.add\([^`]+/u.exec(read("README.md"))!;
   writeFileSync(join(folder.path, "app.ts"), read("app.ts").replace(".add(PRICE)", mistake));
-  const { stdout, stderr } = await simulate(folder.path);
   assert.match(
-    stdout,
+    reportOf(await simulate(folder.path)),
     /^U1 in seed \d: wallets and tills hold 299, not 300\n.*transact.*\n.*tx\.wallets.*\n.*tx\.events.*hold.*\n$/u,
-    stderr,
   );
 });
 

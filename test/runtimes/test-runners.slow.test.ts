@@ -1,14 +1,14 @@
 /** Runs the examples of the guide on simulation, and `simulated.js`, as tests of each runner. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { promisify } from "node:util";
 import { transformSync } from "esbuild";
 import { sampleRows } from "../abridged.ts";
 import { examplesOf } from "../docs/run-examples.ts";
+import { finished } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
 import { ROOT } from "../runner/find.ts";
 
@@ -33,7 +33,7 @@ const RUNNERS = [
 function joinAsTests(programs: readonly string[]): string {
   const tests = programs.map((program, index) => {
     const body = program.replace(IMPORT, (line) =>
-      line.includes("quorate/sim") ? `const { simulate } = await import("quorate/sim");\n` : "",
+      line.includes("quorate/sim") ? line.replace(/import (.*) from (.*);/u, "const $1 = await import($2);") : "",
     );
     return `test("program ${index + 1}", async () => {\n${body}});`;
   });
@@ -71,10 +71,12 @@ for (const { name, format, command, ...runner } of sampleRows(RUNNERS)) {
     write("program.test.js", ("head" in runner ? runner.head : "") + joinAsTests(programs));
 
     const options = { cwd: folder, env: { NO_COLOR: "1", TMPDIR: folder }, timeout: TIMEOUT_MS };
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, command, options);
+    const { code, stdout, stderr } = await finished(spawn(process.execPath, command, options));
+    assert.equal(code, 1, stdout + stderr);
     assert.match(stdout, /from pino/u);
+    assert.match(stdout + stderr, /\bfail 1$|Tests:? +1 failed/mu, "only the guide's bank fails");
     assert.match(
-      stdout,
+      stdout + stderr,
       /U1 in seed \d+: the accounts hold -?\d+ together\n[^]*"accounts\/ann".*program\.test\.js:\d+/u,
     );
     assert.match(stdout + stderr, /locks lost: 1/u);

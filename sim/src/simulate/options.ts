@@ -52,7 +52,7 @@ export const APPLICATION_FAULTS = [
  */
 export type ApplicationFault = (typeof APPLICATION_FAULTS)[number] | "sigterm";
 
-/** The options of `simulate`. It needs `clients`, `processes` or both. */
+/** The options of `simulate` and `findFailure`. They need `clients`, `processes` or both. */
 export interface SimulationOptions {
   /** Each runs in a process of its own, and must catch the `QuorateError` of each call. */
   readonly clients?: readonly ((quorate: Quorate, tools: LoadTools) => Promise<void>)[];
@@ -93,7 +93,7 @@ export interface SimulationOptions {
   /** The number of Quorate nodes. Use 0 to simulate only `processes`, without a cluster. The default is 3. */
   readonly nodes?: number;
   /**
-   * `failure.replay` of an earlier result, or what `readRepro` returns. Only this run is simulated. If it cannot be repeated
+   * The `replay` of an earlier failure, or what `readRepro` returns. Only this run is simulated. If it cannot be repeated
    * exactly and does not fail, `print` says so, and the ordinary search runs in its place.
    */
   readonly replay?: ApplicationRun | (Repro & Partial<ApplicationRun>);
@@ -103,7 +103,7 @@ export interface SimulationOptions {
   readonly shrinkSeconds?: number;
   /**
    * Receives the simulator's own output: warnings, the progress of shrinking, and a summary if no run has failed. The report
-   * of a failure is not printed, but returned as `failure.text`. The default is a function that writes to stderr.
+   * of a failure is not printed: it is the message of the error. The default is a function that writes to stderr.
    */
   readonly print?: (text: string) => void;
 }
@@ -282,7 +282,7 @@ export interface ApplicationResult {
   /** The number of seeds that were tried. */
   readonly runs: number;
   readonly simulatedSeconds: number;
-  /** The first failure, after shrinking; null if all runs held. */
+  /** The first failure, after shrinking; null if all runs held. Only `findFailure` returns one. */
   readonly failure: ApplicationFailure | null;
   /** How often the runs have met each condition, such as `counts["locks lost"]`, and those of `hit`. */
   readonly counts: Readonly<Record<string, number>>;

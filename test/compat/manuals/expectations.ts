@@ -42,6 +42,12 @@ const ONE_SEED = {
   prints: lines("no failure"),
   edit: { why: "it searches for a minute", from: "simulate({", to: "simulate({ seeds: 1," },
 };
+/** The upgrade step of a program that reads a failure from the result. */
+const FINDS_FAILURE = {
+  why: "simulate rejects at a failure",
+  from: "await simulate(",
+  to: 'await (await import("quorate/sim")).findFailure(',
+};
 const TESTS_PASS = { prints: /(?:#|ℹ) pass [1-9]\d*\n(?:#|ℹ) fail 0\n/u };
 const MAIL = { prints: lines("send a mail to ann@example.org"), isEndless: true, needs: "own cluster" } as const;
 const SERVICE = {
@@ -110,11 +116,14 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "guide/service-discovery": { prints: /^now: \[ '(127\.0\.0\.1:\d+)' \]\nhttp:\/\/\1\/\n$/u },
   "guide/logs 0": { prints: lines("1", "1 A1", "2 A2", "1") },
   "guide/logs 1": { prints: lines("1", "1", "2") },
-  "guide/processes 0": { prints: /^U1 in seed \d+: both "value of [pq]" and "value of [pq]" are chosen\n/u },
+  "guide/processes 0": {
+    prints: /^U1 in seed \d+: both "value of [pq]" and "value of [pq]" are chosen\n/u,
+    edit: FINDS_FAILURE,
+  },
   "guide/processes 1": {
     edit: { why: "no node of the test has that address", from: '["127.0.0.1:7001"]', to: "globalThis.endpoints" },
   },
-  "guide/processes 2": { prints: /^U1 in seed \d+: 2 mails were sent\n/u },
+  "guide/processes 2": { prints: /^U1 in seed \d+: 2 mails were sent\n/u, edit: FINDS_FAILURE },
   "guide/processes 3": { prints: lines("no failure") },
   "guide/sqlite 0": { prints: lines("UNIQUE constraint failed: seats.seat", "[ { seat: 'A1' } ]") },
   "guide/sqlite 1": { prelude: THEATRE },
@@ -123,7 +132,7 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "reference/sqlite 0": { prelude: THEATRE },
   "guide/stores 0": { prints: lines("5", "5") },
   "guide/stores 1": TESTS_PASS,
-  "guide/simulate 0": { prints: /^U1 in seed \d+: the accounts hold -1 together\n/u },
+  "guide/simulate 0": { prints: /^U1 in seed \d+: the accounts hold -1 together\n/u, edit: FINDS_FAILURE },
   "guide/simulate 1": { prints: lines("null") },
   "low-level/paxos-engine 1": { prints: lines("hello | hello | hello", "hello,again | hello,again | hello,again") },
   "low-level/dates-and-effects 1": { prints: lines("Ann has lost seat A1"), needs: "own cluster" },
@@ -150,7 +159,7 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   },
   "README 4": {
     prints: /an order was charged twice/u,
-    edit: { why: "it shows a failing test", from: "throw new Error(", to: "console.log(" },
+    prelude: 'process.on("uncaughtException", (error) => console.log(error.message)); // it shows a failing test',
   },
   "guide/embedding": {
     prints: /^voters: \D*1\D+2\D+3\D+4\D*$.*^voters: \D*1\D+2\D+3\W*$.*^after the deploy: hello$/msu,
@@ -185,16 +194,20 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "guide/sqlite-orms 0": { prints: lines("{ id: 1, name: 'Ann' }") },
   "guide/sqlite-orms 1": { prints: lines("[ { name: 'Ann' } ]") },
   "guide/web-services 0": SERVICE,
-  "guide/web-services 1": { prints: /^U1 in seed \d+: "\/charge\/.*" has happened twice/u },
+  "guide/web-services 1": { prints: /^U1 in seed \d+: "\/charge\/.*" has happened twice/u, edit: FINDS_FAILURE },
   "guide/large-states 1": { prints: lines("500", "500", "500", "500"), needs: "own cluster" },
   "guide/testing-your-machine": TESTS_PASS,
   "guide/your-own-machine 1": {
     prints: lines("booked", "taken by Ann", "PersistentMap(1) { 'A1' => 'Ann' }", "free: [ 'A2' ]"),
   },
   "guide/databases 0": SERVICE,
-  "guide/databases 1": { prints: /^U1 in seed \d+: the counter has lost a like/u, skip: lacksPostgres },
+  "guide/databases 1": {
+    prints: /^U1 in seed \d+: the counter has lost a like/u,
+    skip: lacksPostgres,
+    edit: FINDS_FAILURE,
+  },
   "guide/simulated-files 0": { ...SERVICE, edit: { ...SERVICE.edit, from: "listen(80" } },
-  "guide/simulated-files 1": { prints: /SyntaxError[^]*loses power/u },
+  "guide/simulated-files 1": { prints: /SyntaxError[^]*loses power/u, edit: FINDS_FAILURE },
   "reference/api/actors 0": {
     prelude: `import { createServer } from "node:http"; import { freePorts, serveActors } from "quorate";
     const [port] = await freePorts(1);

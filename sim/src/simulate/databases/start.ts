@@ -37,11 +37,9 @@ const ARGUMENTS = {
  * import { execFileSync } from "node:child_process";
  * import { simulate, startPostgres } from "quorate/sim";
  *
- * const db = await startPostgres({ setUp: (url) => execFileSync("psql", [url, "--file", "schema.sql"]) });
+ * await using db = await startPostgres({ setUp: (url) => execFileSync("psql", [url, "--file", "schema.sql"]) });
  * const web = { entry: new URL("./server.mjs", import.meta.url), env: { DATABASE_URL: "postgres://postgres@db/app" } };
- * const { failure } = await simulate({ nodes: 0, processes: { db, web1: web, web2: web } });
- * console.log(failure?.text ?? "no failure");
- * await db.stop();
+ * await simulate({ nodes: 0, processes: { db, web1: web, web2: web } });
  * ```
  */
 export async function startPostgres(options: DatabaseOptions = {}): Promise<Database> {
@@ -58,11 +56,9 @@ export async function startPostgres(options: DatabaseOptions = {}): Promise<Data
  * ```ts
  * import { simulate, startRedis } from "quorate/sim";
  *
- * const cache = await startRedis();
+ * await using cache = await startRedis();
  * const worker = { entry: new URL("./worker.mjs", import.meta.url), env: { REDIS_URL: "redis://cache" } };
- * const { failure } = await simulate({ nodes: 0, processes: { cache, worker1: worker, worker2: worker } });
- * console.log(failure?.text ?? "no failure");
- * await cache.stop();
+ * await simulate({ nodes: 0, processes: { cache, worker1: worker, worker2: worker } });
  * ```
  */
 export async function startRedis(options: DatabaseOptions = {}): Promise<Database> {
