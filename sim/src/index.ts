@@ -46,7 +46,6 @@ export { readRepro } from "./search/read-repro.ts";
 export { type Failure, writeFailure } from "./search/write-failure.ts";
 export type { Repro } from "./search/repro.ts";
 export type { InvariantId } from "./world/facts/catalogue.ts";
-export type { Plan, PlantedBug, RunConfig } from "./world/facts/config.ts";
+export type { WorldConfig } from "./world/facts/config.ts";
 export type { Fault, FaultKind } from "./world/facts/fault.ts";
-export type { LockOperation, StoreOperation } from "./campaign/facts/operations.ts";
 export type { Lane, Trace, TraceEvent, TraceKind } from "./search/trace/trace.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { catalogMachine } from "@quorate/catalog";
+import { createLogChecker } from "../../sim/src/campaign/invariants/log-checker.ts";
 import { GroupReplica } from "../../packages/log/src/replica/group-replica.ts";
 import { blobs, keysIn } from "./transactions/accounts.ts";
 import { startCluster, type VirtualNode } from "./virtual-cluster.ts";
@@ -9,7 +10,11 @@ const abstainsIn = (node: VirtualNode): number[] =>
   node.replicas.filter((replica) => replica.state().damage.abstains).map(({ group }) => group);
 
 async function start(t: TestContext) {
-  const cluster = await startCluster(t, { machines: [blobs], limitMs: 300_000, setup: { isChecked: true } });
+  const cluster = await startCluster(t, {
+    machines: [blobs],
+    limitMs: 300_000,
+    setup: { createChecker: createLogChecker },
+  });
   const q = cluster.connect();
   const rooms = [2, 3].map((group) => q.keyed(blobs).at(keysIn(group)[0]!));
   const writeAll = (text: string) => Promise.all([q.kv.put("key", text), ...rooms.map((room) => room.call(text))]);

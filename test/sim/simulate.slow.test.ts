@@ -11,7 +11,7 @@ import {
   type ApplicationFault,
   type ClientTools,
   readRepro,
-  replayRepro,
+  readSavedRun,
   findFailure,
   type SimulationOptions,
   writeFailure,
@@ -121,7 +121,7 @@ test("clients that read, add and write back lose an update; what is saved of it 
     assert.deepEqual([again.runs, again.failure?.text], [1, failure.text]);
     const cured = await simulated((sum) => sum + 1, addBack, { ...options, replay });
     assert.equal(cured.failure, null, cured.failure?.text);
-    await assert.rejects(replayRepro(replay), {
+    assert.throws(() => readSavedRun(file!), {
       code: "OTHER_MACHINE",
       message: /simulate\(\) has saved this run.*simulate\(\{ …, replay: readRepro/u,
     });

@@ -5,7 +5,7 @@ import type { Violation } from "../world/facts/catalogue.ts";
 import type { ShrinkBudget } from "./shrink/attempts.ts";
 import { type RecordedFailure, recordFailure } from "./report/record-failure.ts";
 import type { FailingCase } from "./shrink/shrink.ts";
-import type { Plan } from "../world/facts/config.ts";
+import type { Plan } from "./facts/config.ts";
 import { runOnce } from "./run/run.ts";
 import { caseOf, namedPlanOf, planOf } from "./scenarios/draw.ts";
 import { type Course, Steering } from "./steering.ts";

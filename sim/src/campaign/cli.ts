@@ -17,12 +17,13 @@ import { WORK_PREFIX } from "../world/facts/coverage.ts";
 import { FAULT_KINDS, type FaultKind } from "../world/facts/fault.ts";
 import { AIMS } from "./faults/aims.ts";
 import { describeInexactReplay, describeOtherOrigin } from "../search/origin.ts";
-import { readRepro, ReproError } from "../search/read-repro.ts";
+import { ReproError } from "../search/read-repro.ts";
+import { readSavedRun } from "./report/read-saved-run.ts";
 import { replayRepro } from "./report/replay-repro.ts";
-import { NOT_STRUCK } from "./report/record-failure.ts";
+import { NOT_STRUCK } from "../search/trace-recorder.ts";
 import type { Repro } from "../search/repro.ts";
 import { writeFailure } from "../search/write-failure.ts";
-import { type PlantedBug, PLANTED_BUGS } from "../world/facts/config.ts";
+import { type PlantedBug, PLANTED_BUGS, type RunConfig } from "./facts/config.ts";
 import { SCENARIO_NAMES } from "./scenarios/draw.ts";
 
 const USAGE = `npm run sim -- [soak] [options]
@@ -127,7 +128,7 @@ function showProgress(line: string): void {
   if (process.stderr.isTTY) process.stderr.write(`\r${line}\u001B[K`);
 }
 
-function showRepro({ invariant, sentence, witness, seed, faultList, config }: Repro): string {
+function showRepro({ invariant, sentence, witness, seed, faultList, config }: Repro<RunConfig>): string {
   const struck = faultList.filter((line) => !line.endsWith(NOT_STRUCK));
   const faults = struck.length === 0 ? "  (the failure needs no fault)" : struck.map((line) => `  ${line}`).join("\n");
   const rare = [
@@ -157,7 +158,7 @@ function parseScenario(
 
 /** @param words - the other arguments, for the search that replaces a replay which has shown nothing. */
 async function replay(file: string, words: readonly string[]): Promise<number> {
-  const repro = readRepro(file);
+  const repro = readSavedRun(file);
   const { failure, hash, isSame } = await replayRepro(repro);
   console.log(failure === null ? "no invariant was violated" : `${failure.invariant}: ${failure.witness}`);
   console.log(isSame ? `the same run, hash ${hash}` : `another run: hash ${hash}, the file says ${repro.hash}`);

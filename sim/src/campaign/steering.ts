@@ -1,4 +1,4 @@
-import type { ConfigOptions, RunConfig } from "../world/facts/config.ts";
+import type { ConfigOptions, RunConfig } from "./facts/config.ts";
 import { MOMENT_PREFIX } from "../world/facts/coverage.ts";
 import { keyedBits, Purpose } from "../world/facts/keyed-random.ts";
 import { aimOf, AIMS, MOMENTS, withAim } from "./faults/aims.ts";

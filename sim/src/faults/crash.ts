@@ -128,7 +128,7 @@ export const powerLoss: FaultDefinition = {
       return () => node.supervisor.start();
     }
     // Most writes have only one sector, which is seldom torn.
-    const bytesMin = config.valueBytes > 0 && randomBits % 4 !== 1 ? config.valueBytes : 0;
+    const bytesMin = randomBits % 4 === 1 ? 0 : (config.valueBytes ?? 0);
     const isSuchWrite = (writer: VirtualNode, operation: DiskOperation): boolean =>
       writer === node && isLogWrite(operation) && operation.bytes >= bytesMin;
     return losePowerDuring(cluster, isSuchWrite, UNIT_WRITE_MS, randomBits);

@@ -1,9 +1,9 @@
-import type { RunConfig } from "../world/facts/config.ts";
+import type { WorldConfig } from "../world/facts/config.ts";
 import type { Fault } from "../world/facts/fault.ts";
 import { keyedBits, Purpose } from "../world/facts/keyed-random.ts";
 import type { SpaceShortage } from "../world/faulty-disk.ts";
-import { REPAIR_AFTER_MS } from "../campaign/model/placement.ts";
-import { cutOffOnceOpened } from "./newcomer.ts";
+import { REPAIR_AFTER_MS } from "../world/node-options.ts";
+import { cutOffOnceOpened } from "./partition.ts";
 import {
   type FaultDefinition,
   type FaultTargets,
@@ -15,7 +15,7 @@ import {
 } from "./strike.ts";
 
 /** Gives half of the seeds slow disks. */
-export function slowDisksOf(seed: number): Pick<RunConfig, "slowDiskShare"> {
+export function slowDisksOf(seed: number): Pick<WorldConfig, "slowDiskShare"> {
   const slowDiskShare = [0, 0, 0.05, 0.2][keyedBits(seed, Purpose.diskTail, 0) % 4]!;
   return slowDiskShare === 0 ? {} : { slowDiskShare };
 }

@@ -1,5 +1,5 @@
 /** Carries out a schedule of faults. */
-import type { RunConfig } from "../world/facts/config.ts";
+import type { WorldConfig } from "../world/facts/config.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../world/facts/fault.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
@@ -7,14 +7,15 @@ import type { VirtualNode } from "../world/virtual-node.ts";
 import { CLIENT_ADDRESS_BASE, type VirtualWorld } from "../world/virtual-world.ts";
 import {
   describeDuration,
+  type FaultTable,
   type FaultTargets,
+  findDefinition,
   MISSED,
-  type ModelTargets,
+  showFaultLine,
   strengthOf,
   type TargetNames,
   type Undo,
 } from "./strike.ts";
-import { durationMs, FAULTS } from "./table.ts";
 
 /** These kinds wait for their step themselves. */
 const TRAPS: ReadonlySet<FaultKind> = new Set([
@@ -31,40 +32,42 @@ const AFTER_STEP_MS = [0, 0.1, 0.6, 1.5, 3, 6];
 export type OwnStrike = (fault: Fault) => { readonly what: string; readonly end?: Undo } | null;
 
 /** Where a step is taken. */
-interface Place {
-  readonly cluster: VirtualCluster;
+interface Place<Cluster> {
+  readonly cluster: Cluster;
   readonly node: VirtualNode;
   /** 0 if it is not known. */
   readonly group: number;
 }
 
 /** The time of the schedule passes only between `begin` and `end`, which a run may call repeatedly. */
-export class Injector {
+export class Injector<Cluster extends VirtualCluster> {
   /** Describes each fault that has struck, by its index in the schedule. */
   readonly lines: Map<number, string> = new Map();
   readonly #world: VirtualWorld;
-  readonly #config: RunConfig;
+  readonly #config: WorldConfig;
+  readonly #table: FaultTable<Cluster>;
   readonly #schedule: readonly Fault[];
   /** The functions that end the faults in force. */
   readonly #active = new Set<Undo>();
   /** The faults that wait for their step, by index. They keep waiting from one period to the next. */
   readonly #aimed = new Set<number>();
   /** Null while no fault may strike. */
-  #period: { readonly clusters: readonly VirtualCluster[]; readonly own: OwnStrike | undefined } | null = null;
+  #period: { readonly clusters: readonly Cluster[]; readonly own: OwnStrike | undefined } | null = null;
   #beganMs = 0;
   #passedMs = 0;
   #nextIndex = 0;
 
-  constructor(world: VirtualWorld, config: RunConfig, schedule: readonly Fault[]) {
+  constructor(world: VirtualWorld, config: WorldConfig, table: FaultTable<Cluster>, schedule: readonly Fault[]) {
     this.#world = world;
     this.#config = config;
+    this.#table = table;
     this.#schedule = schedule;
-    if (config.plan !== undefined)
+    if (schedule.some(({ step }) => step !== undefined))
       world.moments.arm(({ moment, node, group }) => (this.#reached(moment, node, group), false));
   }
 
   /** Each fault hits one of `clusters`. */
-  begin(clusters: readonly VirtualCluster[], own?: OwnStrike): void {
+  begin(clusters: readonly Cluster[], own?: OwnStrike): void {
     const { time } = this.#world;
     const period = (this.#period = { clusters, own });
     this.#world.areFaultsActive = true;
@@ -92,7 +95,7 @@ export class Injector {
   }
 
   /** This ends with the other faults, so that the bounds on time after healing need no allowance for it. */
-  #slowDownDisks(clusters: readonly VirtualCluster[]): void {
+  #slowDownDisks(clusters: readonly Cluster[]): void {
     const { slowDiskShare = 0 } = this.#config;
     if (slowDiskShare === 0) return;
     const undos = clusters.flatMap(({ nodes }) => nodes.map(({ disk }) => disk.slowDown(slowDiskShare)));
@@ -116,33 +119,32 @@ export class Injector {
     });
   }
 
-  #strike(index: number, place: Place | null): void {
+  #strike(index: number, place: Place<Cluster> | null): void {
     const fault = this.#schedule[index]!;
     const targets = this.#findTargets(fault, place);
     if (targets === null) return;
     const { cluster, group } = targets;
-    const definition = FAULTS[fault.kind];
+    const definition = findDefinition(this.#table, fault);
     cluster.observer.faultStruck(index, fault, group.operator.leader()?.id ?? 0, group.id);
     this.#world.currentFault = index;
     if (definition.coverageEvent !== undefined) cluster.coverage.hit(definition.coverageEvent);
     const own = fault.kind === "workload" || fault.kind === "site" ? this.#period!.own?.(fault) : null;
     const what = own ? `${own.what} ${describeDuration(fault)}` : definition.describe(namesOf(targets), fault);
-    // The kinds of a run are those that its clusters support.
-    const end = own ? own.end : definition.strike(targets as ModelTargets);
+    const end = own ? own.end : definition.strike(targets);
     const undo = (): void => {
       if (!this.#active.delete(undo)) return;
       end?.();
       cluster.observer.faultEnded(index, fault);
     };
     this.#active.add(undo);
-    this.#world.time.after(durationMs(fault), undo);
+    this.#world.time.after(definition.durationMs?.(fault) ?? fault.forMs, undo);
     if (end === MISSED) return;
     const when = place === null ? "" : `at ${fault.step}, `;
-    this.lines.set(index, `${(this.#world.nowMs / 1000).toFixed(3)} s: ${when}${what}`);
+    this.lines.set(index, showFaultLine(this.#world.nowMs, when + what));
   }
 
   /** The fields `node` and `peer` of a fault select its targets. Returns null if no group exists yet. */
-  #findTargets(fault: Fault, place: Place | null): FaultTargets | null {
+  #findTargets(fault: Fault, place: Place<Cluster> | null): FaultTargets<Cluster> | null {
     const { clusters } = this.#period!;
     const cluster = place?.cluster ?? clusters[(fault.randomBits >>> 24) % clusters.length]!;
     const { nodes, clients, groups } = cluster;
@@ -165,7 +167,7 @@ export class Injector {
 }
 
 /** Group 1 stands in for one that does not exist yet. */
-function pickGroup(groups: readonly SimulatedGroup[], { randomBits }: Fault): SimulatedGroup | undefined {
+function pickGroup<Group extends SimulatedGroup>(groups: readonly Group[], { randomBits }: Fault): Group | undefined {
   const group = groups[(randomBits >>> 16) % groups.length];
   return group?.members.currentMembers === null ? groups[0] : group;
 }

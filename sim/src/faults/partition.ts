@@ -1,6 +1,21 @@
+import type { SimulatedGroup } from "../world/simulated-group.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import { CLIENT_ADDRESS_BASE } from "../world/virtual-world.ts";
-import { undoAll, type FaultDefinition, describeDuration, MISSED, cutLinks, type Undo } from "./strike.ts";
+import {
+  undoAll,
+  type FaultDefinition,
+  describeDuration,
+  DO_NOTHING,
+  MISSED,
+  cutLinks,
+  once,
+  type Undo,
+} from "./strike.ts";
+
+/** Far shorter than the time between two heartbeats. */
+const OPENED_CHECK_MS = 1;
+const REMOVED_CHECK_MS = 50;
 
 /** Splits the nodes and clients into two sides, and cuts all links between the sides. */
 function cutSides(cluster: VirtualCluster, isLeft: (id: number) => boolean): Undo {
@@ -42,3 +57,36 @@ export const split: FaultDefinition = {
   strike: ({ cluster, fault: { randomBits } }) => cutSides(cluster, (id) => ((randomBits >>> (id % 24)) & 1) === 1),
   describe: (_names, fault) => `the network falls into two sides ${describeDuration(fault)}`,
 };
+
+/** Cuts a node off as soon as it opens one of these groups, until it is no member of that group any more. */
+export function cutOffOnceOpened(
+  node: VirtualNode,
+  groups: readonly SimulatedGroup[],
+  onOpened: () => void = DO_NOTHING,
+): Undo {
+  const { cluster } = node;
+  let heal = DO_NOTHING;
+  let isOver = false;
+  const healOnceRemoved = (group: SimulatedGroup): void => {
+    if (isOver || !group.operator.isMember(node.id)) heal();
+    else cluster.time.after(REMOVED_CHECK_MS, () => healOnceRemoved(group));
+  };
+  const check = (): void => {
+    if (isOver) return;
+    const opened = groups.find(({ id }) => node.replicaOf(id) !== null);
+    if (opened === undefined) return cluster.time.after(OPENED_CHECK_MS, check);
+    heal = once(
+      cutLinks(
+        node,
+        cluster.nodes.filter((other) => other !== node),
+      ),
+    );
+    onOpened();
+    healOnceRemoved(opened);
+  };
+  check();
+  return () => {
+    isOver = true;
+    heal();
+  };
+}

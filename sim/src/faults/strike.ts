@@ -1,14 +1,10 @@
+import { must } from "@quorate/paxos";
 import { showTimeSpan } from "../world/facts/show-time-span.ts";
-import type { ModelCluster } from "../campaign/model/model-cluster.ts";
-import type { ModelGroup } from "../campaign/model/model-group.ts";
-import type { SimulatedClient } from "../campaign/model/simulated-client.ts";
-import type { ClientMachine } from "../world/virtual-world.ts";
-import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { CoverageEvent } from "../world/facts/coverage.ts";
-import type { RunConfig } from "../world/facts/config.ts";
-import type { Fault } from "../world/facts/fault.ts";
+import type { WorldConfig } from "../world/facts/config.ts";
+import type { Fault, FaultKind } from "../world/facts/fault.ts";
 
 /** Ends the effect of a fault. */
 export type Undo = () => void;
@@ -20,37 +16,18 @@ export const DO_NOTHING: Undo = () => undefined;
 export const MISSED: Undo = () => undefined;
 
 /** A fault, and the group, nodes and client that it may hit in a run. */
-export interface FaultTargets {
-  readonly cluster: VirtualCluster;
-  readonly config: RunConfig;
+export interface FaultTargets<Cluster extends VirtualCluster = VirtualCluster> {
+  readonly cluster: Cluster;
+  readonly config: WorldConfig;
   readonly fault: Fault;
   /** The group whose members or leader the fault affects. */
-  readonly group: SimulatedGroup;
+  readonly group: Cluster["groups"][number];
   readonly node: VirtualNode;
   /** The other end of a link. It may be the same as `node`. */
   readonly peer: VirtualNode;
-  readonly client: ClientMachine;
+  readonly client: Cluster["clients"][number];
   /** Strength of the fault, from 0 to less than 1. */
   readonly strength: number;
-}
-
-/** The targets of a fault that needs the operators, machines or clients of a run with models. */
-export interface ModelTargets extends FaultTargets {
-  readonly cluster: ModelCluster;
-  readonly group: ModelGroup;
-  readonly client: SimulatedClient;
-}
-
-export type ModelFault = FaultDefinition<ModelTargets>;
-
-/** The nodes that a fault involved in one run. The schedule alone does not determine them. */
-export interface InvolvedNodes {
-  /** The group whose members or leader the fault affected. */
-  readonly group: number;
-  /** The leader of this group when the fault began, whether or not the fault hit it; 0 if there was none. */
-  readonly leaderAtStart: number;
-  /** The nodes that the fault hit later, after waiting for an event. */
-  readonly hitLater: readonly number[];
 }
 
 /** Names of the possible targets, for descriptions. */
@@ -65,12 +42,12 @@ export interface TargetNames {
 }
 
 /** The effect and the description of one kind of fault. */
-export interface FaultDefinition<Targets = FaultTargets> {
+export interface FaultDefinition<Cluster extends VirtualCluster = VirtualCluster> {
   /**
    * Starts the fault and returns a function that ends it. Does nothing if the fault does not apply,
    * for example if the process to kill is dead already.
    */
-  readonly strike: (hit: Targets) => Undo;
+  readonly strike: (hit: FaultTargets<Cluster>) => Undo;
   /**
    * The coverage event that is counted when this fault strikes. If it is absent, nothing is counted
    * at that time, but other code may count the effects of the fault.
@@ -80,6 +57,24 @@ export interface FaultDefinition<Targets = FaultTargets> {
   durationMs?(fault: Fault): number;
   /** Describes the fault in plain language. The description does not say when the fault strikes. */
   describe(names: TargetNames, fault: Fault): string;
+}
+
+/** The kinds of fault that a run supports. */
+export type FaultTable<Cluster extends VirtualCluster = VirtualCluster> = Readonly<
+  Partial<Record<FaultKind, FaultDefinition<Cluster>>>
+>;
+
+export function findDefinition<Cluster extends VirtualCluster>(
+  table: FaultTable<Cluster>,
+  { kind }: Fault,
+): FaultDefinition<Cluster> {
+  const definition = table[kind];
+  must(definition !== undefined, "a schedule has only the kinds of fault that its run supports");
+  return definition;
+}
+
+export function showFaultLine(atMs: number, text: string): string {
+  return `${(atMs / 1000).toFixed(3)} s: ${text}`;
 }
 
 /** Combines several undo functions into one. */

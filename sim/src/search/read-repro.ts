@@ -1,11 +1,8 @@
 import { readFileSync } from "node:fs";
 import { argument, brandClass } from "@quorate/base";
-import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../campaign/facts/operations.ts";
 import { FAULT_KINDS } from "../world/facts/fault.ts";
 import { isKnownLimit } from "../world/facts/low-limits.ts";
-import { configOf } from "../campaign/faults/swarm.ts";
 import { INVARIANTS } from "../world/facts/catalogue.ts";
-import { PLANTED_BUGS, QUORUMS, type RunConfig } from "../world/facts/config.ts";
 import type { Repro } from "./repro.ts";
 
 /**
@@ -31,21 +28,6 @@ export class ReproError extends Error {
   }
 }
 
-/** A sample configuration, which shows the type of each field. */
-const SAMPLE: RunConfig = configOf(0, { seconds: 1, nodes: 3, without: [], plant: "none" });
-
-/** Fields whose values are words from a fixed list, or lists of such words. */
-const ALLOWED_WORDS: Readonly<Record<string, readonly string[]>> = {
-  quorum: QUORUMS,
-  plant: PLANTED_BUGS,
-  kinds: FAULT_KINDS,
-  lockOperations: LOCK_OPERATIONS,
-  storeOperations: STORE_OPERATIONS,
-};
-
-/** Fields whose number must be at least 1, for example because the simulator divides by it. */
-const POSITIVE_NUMBERS: readonly string[] = ["nodes", "gapMs", "keys", "electionTimeoutMs", "windowSlots"];
-
 type Json = Readonly<Record<string, unknown>>;
 
 /**
@@ -64,12 +46,18 @@ export function readRepro(file: string): Repro {
   return parseRepro(text, file);
 }
 
-function parseRepro(text: string, file: string): Repro {
-  const must = (holds: boolean, what: string): void => {
-    if (!holds) {
+/** Throws `BAD_REPRO` with the text `what`, unless `holds`. */
+export type FieldCheck = (holds: boolean, what: string) => void;
+
+export function createFieldCheck(file: string): FieldCheck {
+  return (holds, what) => {
+    if (!holds)
       throw new ReproError("BAD_REPRO", `${file} is not a saved run of this version of the simulator: ${what}`);
-    }
   };
+}
+
+function parseRepro(text: string, file: string): Repro {
+  const must = createFieldCheck(file);
   let repro: unknown;
   try {
     repro = JSON.parse(text);
@@ -90,49 +78,34 @@ function parseRepro(text: string, file: string): Repro {
   must(isWhole(seed), `"seed" must be a whole number of 0 or more`);
   must(typeof hash === "string", `"hash" must be a text`);
   must(isObject(config), `"config" must be an object`);
-  // Only an application, whose saved run has a replay, may have no nodes.
-  const isProtocol = "replay" in (repro as Json) && (config as Json)["nodes"] === 0;
-  // Old saved runs lack `backupClients`.
-  const fields: Json = { backupClients: 0, ...(config as Json), ...(isProtocol && { nodes: 1 }) };
-  for (const [name, sample] of Object.entries(SAMPLE)) mustBeLike(name, sample, fields[name], must);
-  must(((config as Json)["nodes"] as number) <= 9, `"config.nodes" must be 9 at most`);
-  const { lowLimits = {}, moment = "", ticksPerTimeout = 1, slowDiskShare = 0 } = fields;
-  must(
-    typeof slowDiskShare === "number" && slowDiskShare >= 0 && slowDiskShare <= 1,
-    `"config.slowDiskShare" must be a number from 0 to 1`,
-  );
-  must(Number(ticksPerTimeout) >= 1, `"config.ticksPerTimeout" must be a number of 1 or more`);
-  must(
-    isObject(lowLimits) && Object.entries(lowLimits).every(([name, value]) => isKnownLimit(name) && Number(value) >= 0),
-    `"config.lowLimits" must have known limits, each a number of 0 or more`,
-  );
-  must(typeof moment === "string", `"config.moment" must be a text`);
-  must(
-    fields["plan"] === undefined || isPlan(fields["plan"]),
-    `"config.plan" must name a scenario, its workloads and a turn`,
-  );
+  mustBeWorld(config as Json, "replay" in (repro as Json), must);
   must(Array.isArray(schedule), `"schedule" must be a list of faults`);
   for (const [index, fault] of (schedule as readonly unknown[]).entries()) mustBeFault(index, fault, must);
   return repro as Repro;
 }
 
-function mustBeLike(name: string, sample: unknown, value: unknown, must: (holds: boolean, what: string) => void): void {
-  const words = ALLOWED_WORDS[name];
-  const isWord = (word: unknown): boolean => words?.includes(word as string) === true;
-  if (name === "omittedCalls") {
-    must(isListOf(value, isCall), `"config.${name}" must be a list of calls such as "1:4"`);
-    return;
-  }
-  if (typeof sample === "number") {
-    const least = POSITIVE_NUMBERS.includes(name) ? 1 : 0;
-    must(Number.isFinite(value) && (value as number) >= least, `"config.${name}" must be a number of ${least} or more`);
-  } else if (Array.isArray(sample)) {
-    must(isListOf(value, isWord), `"config.${name}" must be a list of ${words!.join(", ")}`);
-  } else if (words !== undefined) must(isWord(value), `"config.${name}" must be one of ${words.join(", ")}`);
-  else must(typeof value === typeof sample, `"config.${name}" must be a ${typeof sample}`);
+/** @param isOfUser - whether `simulate` has saved the run. Only then may it have no nodes. */
+function mustBeWorld(config: Json, isOfUser: boolean, must: FieldCheck): void {
+  const { nodes, kinds, wire, lowLimits = {}, slowDiskShare = 0 } = config;
+  const nodesMin = isOfUser ? 0 : 1;
+  must(isWhole(nodes) && Number(nodes) >= nodesMin, `"config.nodes" must be a number of ${nodesMin} or more`);
+  must(Number(nodes) <= 9, `"config.nodes" must be 9 at most`);
+  must(
+    isListOf(kinds, (kind) => FAULT_KINDS.includes(kind as never)),
+    `"config.kinds" must be a list of ${FAULT_KINDS.join(", ")}`,
+  );
+  must(typeof wire === "boolean", `"config.wire" must be a boolean`);
+  must(
+    typeof slowDiskShare === "number" && slowDiskShare >= 0 && slowDiskShare <= 1,
+    `"config.slowDiskShare" must be a number from 0 to 1`,
+  );
+  must(
+    isObject(lowLimits) && Object.entries(lowLimits).every(([name, value]) => isKnownLimit(name) && Number(value) >= 0),
+    `"config.lowLimits" must have known limits, each a number of 0 or more`,
+  );
 }
 
-function mustBeFault(index: number, fault: unknown, must: (holds: boolean, what: string) => void): void {
+function mustBeFault(index: number, fault: unknown, must: FieldCheck): void {
   const where = `"schedule[${index}]`;
   must(isObject(fault), `${where}" must be a fault`);
   const { kind, ...numbers } = fault as Json;
@@ -142,24 +115,14 @@ function mustBeFault(index: number, fault: unknown, must: (holds: boolean, what:
   }
 }
 
-function isObject(value: unknown): value is Json {
+export function isObject(value: unknown): value is Json {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function isListOf(value: unknown, isOne: (each: unknown) => boolean): boolean {
+export function isListOf(value: unknown, isOne: (each: unknown) => boolean): boolean {
   return Array.isArray(value) && value.every(isOne);
 }
 
-/** `replayRepro` checks that the names exist. To import the scenarios here would put them into the package. */
-function isPlan(value: unknown): boolean {
-  const isName = (name: unknown): boolean => typeof name === "string";
-  return isObject(value) && isName(value["scenario"]) && isListOf(value["workloads"], isName) && isWhole(value["turn"]);
-}
-
-function isCall(value: unknown): boolean {
-  return typeof value === "string" && /^\d+:\d+\+?$/u.test(value);
-}
-
-function isWhole(value: unknown): boolean {
+export function isWhole(value: unknown): boolean {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }

@@ -1,10 +1,10 @@
 import { writeFileSync } from "node:fs";
 import type { InvariantId } from "../world/facts/catalogue.ts";
-import type { RunConfig } from "../world/facts/config.ts";
+import type { WorldConfig } from "../world/facts/config.ts";
 import type { Fault } from "../world/facts/fault.ts";
 
 /** A saved failing run: everything that is needed to replay it, and its expected result. */
-export interface Repro {
+export interface Repro<Config extends WorldConfig = WorldConfig> {
   readonly format: 2;
   /** The version of Quorate that has saved the run. Old saved runs lack it. */
   readonly release?: string;
@@ -26,7 +26,7 @@ export interface Repro {
   /** For each fault, the result of the run without it. */
   readonly whyNecessary: readonly string[];
   readonly seed: number;
-  readonly config: RunConfig;
+  readonly config: Config;
   readonly schedule: readonly Fault[];
 }
 

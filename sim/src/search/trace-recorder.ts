@@ -3,8 +3,6 @@ import type { FramePart, PeerMessage } from "@quorate/log";
 import { machineNameOf, type ReadLevel, type Reply } from "@quorate/machine";
 import { type DurableState, type DurableRecord, type Entry, type Output, showBallot } from "@quorate/paxos";
 import type { Fault } from "../world/facts/fault.ts";
-import type { InvolvedNodes } from "../faults/strike.ts";
-import { showFault } from "../faults/table.ts";
 import { valueIdentity } from "../world/state/value-identity.ts";
 import type { Violation } from "../world/facts/catalogue.ts";
 import { showCommand, showMessage } from "../world/facts/show-message.ts";
@@ -19,6 +17,8 @@ import {
   type TraceKind,
   violationEvent,
 } from "./trace/trace.ts";
+
+export const NOT_STRUCK = "has not struck";
 
 const HEALED = "healed";
 /** The highest id of a node. Ids of clients are above it. */
@@ -39,6 +39,16 @@ const IMPORTANT_KINDS: readonly PeerMessage["kind"][] = [
   "snapshot-chunk",
 ];
 
+/** The nodes that a fault involved in one run. The schedule alone does not determine them. */
+export interface InvolvedNodes {
+  /** The group whose members or leader the fault affected. */
+  readonly group: number;
+  /** The leader of this group when the fault began, whether or not the fault hit it; 0 if there was none. */
+  readonly leaderAtStart: number;
+  /** The nodes that the fault hit later, after waiting for an event. */
+  readonly hitLater: readonly number[];
+}
+
 /** Records the events of a run as a trace. */
 export class TraceRecorder extends IgnoringObserver {
   readonly #lanes = new Map<number, Lane>();
@@ -47,7 +57,6 @@ export class TraceRecorder extends IgnoringObserver {
   readonly #roles = new Map<number, Map<number, string>>();
   #run: ObservedRun | null = null;
   #events: TraceEvent[] = [];
-  readonly #faults = new Map<number, Fault>();
   readonly #involvedNodes = new Map<number, InvolvedNodes>();
   readonly #eventsMax: number;
   #dropped = 0;
@@ -72,10 +81,16 @@ export class TraceRecorder extends IgnoringObserver {
     return this.#involvedNodes;
   }
 
-  /** Returns the recorded trace, which ends with `violation` if there is one. */
-  trace(violation: Violation | null): Trace {
+  /**
+   * Returns the recorded trace, which ends with `violation` if there is one.
+   *
+   * @param faultLines - describes the faults that have struck, by their index in the schedule.
+   */
+  trace(violation: Violation | null, faultLines: ReadonlyMap<number, string>): Trace {
     const events = this.#eventsUpTo(violation).map((event) =>
-      event.kind === "fault" ? this.#describeFault(event) : event,
+      event.kind === "fault"
+        ? { ...event, text: faultLines.get(event.id - 1) ?? `${event.what} ${NOT_STRUCK}` }
+        : event,
     );
     if (violation !== null) events.push(violationEvent(violation));
     const lanes = [...this.#lanes.values()].sort((left, right) => left.id - right.id);
@@ -217,7 +232,6 @@ export class TraceRecorder extends IgnoringObserver {
 
   override faultStruck(index: number, fault: Fault, leader: number, group: number): void {
     this.#involvedNodes.set(index, { group, leaderAtStart: leader, hitLater: [] });
-    this.#faults.set(index, fault);
     this.add("fault", 0, { id: index + 1, what: fault.kind });
   }
 
@@ -239,19 +253,6 @@ export class TraceRecorder extends IgnoringObserver {
   #eventsUpTo(violation: Violation | null): readonly TraceEvent[] {
     const healed = this.#events.findIndex(({ kind, what }) => kind === "end" && what === HEALED);
     return healed >= 0 && violation?.atMs === this.#events[healed]!.atMs ? this.#events.slice(0, healed) : this.#events;
-  }
-
-  /**
-   * Describes a fault. This is possible only after the run, because a fault may hit more nodes
-   * until then.
-   */
-  #describeFault(event: TraceEvent): TraceEvent {
-    const { nodes, clients } = this.#run!;
-    const index = event.id - 1;
-    return {
-      ...event,
-      text: showFault(this.#faults.get(index)!, event.atMs, nodes, clients, this.#involvedNodes.get(index)),
-    };
   }
 
   /**

@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { argument, QuorateError } from "@quorate/base";
+import type { WorldConfig } from "../world/facts/config.ts";
 import { tracePage } from "./page/trace-page.ts";
 import { type Repro, writeRepro } from "./repro.ts";
 import { traceText } from "./trace/trace-text.ts";
@@ -8,7 +9,7 @@ import type { Trace } from "./trace/trace.ts";
 import { shivizLog } from "./trace/vector-clocks.ts";
 
 /** A shrunk failure: the saved run and its trace. */
-export interface Failure extends Repro {
+export interface Failure<Config extends WorldConfig = WorldConfig> extends Repro<Config> {
   readonly trace: Trace;
   /** The report of `simulate`. */
   readonly text?: string;

@@ -17,6 +17,8 @@ import type { ListeningSide } from "./socket-pair.ts";
 type AssembleNodeOptions = Parameters<typeof assembleNode>[0];
 
 export const ELECTION_TIMEOUT_MS = 300;
+/** Where a run has placement controllers, they replace the replicas of a node that has been silent for this long. */
+export const REPAIR_AFTER_MS = 3000;
 
 /** Filling files of the default size with zeros would take most of a run's time. */
 const SMALL_FILES = {

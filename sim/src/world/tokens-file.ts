@@ -3,7 +3,7 @@ import { guardClient, NET_LIMITS, type Socket, type SocketEvents } from "@quorat
 import { decodeClientHello } from "@quorate/net/codec";
 import { ClientAccess, hashOf, type StoredToken } from "@quorate/server/portable";
 import type { Report } from "./facts/catalogue.ts";
-import { CLUSTER, type RunConfig } from "./facts/config.ts";
+import { CLUSTER, type WorldConfig } from "./facts/config.ts";
 import type { NodeOptions, StartingProcess } from "./node-options.ts";
 
 /** Creates the socket of an accepted connection. */
@@ -13,12 +13,14 @@ type MakeSocket = (events: SocketEvents) => Socket;
 export type Token = "admin" | "limited";
 
 /** Whether the nodes of a run admit only clients with tokens. */
-export function usesTokens({ kinds }: Pick<RunConfig, "kinds">): boolean {
+export function usesTokens({ kinds }: Pick<WorldConfig, "kinds">): boolean {
   return kinds.includes("client-denied");
 }
 
 /** Returns the options of a scenario's client whose rights faults may withdraw. */
-export function limitedRights({ faultKinds }: { readonly faultKinds: RunConfig["kinds"] }): { readonly token?: Token } {
+export function limitedRights({ faultKinds }: { readonly faultKinds: WorldConfig["kinds"] }): {
+  readonly token?: Token;
+} {
   return usesTokens({ kinds: faultKinds }) ? { token: "limited" } : {};
 }
 

@@ -8,8 +8,6 @@ import { type Coverage, MOMENT_PREFIX } from "./facts/coverage.ts";
 import type { FaultKind } from "./facts/fault.ts";
 import { combineGroupObservers } from "./facts/group-observers.ts";
 import { combineObservers, type ObservedRun, type Observer } from "./facts/observer.ts";
-import { SegmentReader } from "./state/disk-reader.ts";
-import { checkFinalName } from "../campaign/invariants/final-names.ts";
 import { DataLossGuard } from "./data-loss-guard.ts";
 import type { SimulatedNetwork } from "./network.ts";
 import { ELECTION_TIMEOUT_MS, type NodeOptions, type NodeOptionsSource, withLowLimits } from "./node-options.ts";
@@ -17,7 +15,7 @@ import { NodeTimelines } from "./node-timelines.ts";
 import { createObjectLinks } from "./object-links.ts";
 import type { RollingHash } from "./rolling-hash.ts";
 import type { RunningTime } from "./running-time.ts";
-import { SimulatedGroup } from "./simulated-group.ts";
+import { type GroupObservers, SimulatedGroup } from "./simulated-group.ts";
 import { StepTraps } from "./step-traps.ts";
 import { StrayFrames } from "./stray-frames.ts";
 import type { TokensFile } from "./tokens-file.ts";
@@ -40,11 +38,8 @@ export interface ClusterOptions extends Omit<NodeOptions, "seed">, WorldOptions 
 export interface ClusterSetup {
   /** Whether the nodes use the production transport over sockets, which is the default, or pass messages as objects. */
   readonly wire: boolean;
-  /**
-   * Whether the invariants of the log are checked at every step, in every group. That needs the whole history of the
-   * disks. The default is false.
-   */
-  readonly isChecked: boolean;
+  /** Creates the checks of the cluster. By default, it has none. */
+  readonly createChecker: ((cluster: VirtualCluster) => ClusterChecker) | null;
   /** The kinds of fault that may strike. Some need records of earlier messages. */
   readonly faultKinds: readonly FaultKind[];
   /** The size of a socket's buffer. A small one lets slow readers cause back pressure. */
@@ -53,6 +48,15 @@ export interface ClusterSetup {
   readonly host: string;
   /** The machines whose commands and results the reports show as values. */
   readonly shownMachines: readonly MachineDefinition<Shape>[];
+}
+
+/** Checks a cluster at every step, and passes violations to its `report`. It must not influence the run. */
+export interface ClusterChecker {
+  /** Whether its observers need the messages in the frames between nodes, which are costly to decode. */
+  readonly readsFrames: boolean;
+  /** Called once for each group, before any node opens it. */
+  observeGroup(id: number): GroupObservers;
+  diskOperates?(node: number, operation: DiskOperation): void;
 }
 
 /** Nodes from `assembleNode` on simulated disks, sockets and clocks, with their observers. */
@@ -82,8 +86,8 @@ export class VirtualCluster {
   /** Receives every observable event of the cluster. */
   readonly observer: Observer = combineObservers([]);
   readonly observedRun: ObservedRun;
-  /** The reader of log segments that all groups share. Null if no invariants are checked. */
-  readonly segments: SegmentReader | null;
+  /** Null if no invariants are checked. */
+  readonly checker: ClusterChecker | null;
   readonly strayFrames: StrayFrames = new StrayFrames();
   readonly stepTraps: StepTraps;
   /** By node. Empty if the run uses no tokens. */
@@ -118,11 +122,11 @@ export class VirtualCluster {
     this.faultKinds = setup.faultKinds ?? [];
     this.bufferBytes = setup.bufferBytes ?? 1024 * 1024;
     this.electionTimeoutMs = all.electionTimeoutMs ?? ELECTION_TIMEOUT_MS;
-    this.segments = setup.isChecked === true ? new SegmentReader(cluster) : null;
     this.stepTraps = new StepTraps(world.time);
     this.peers = createObjectLinks(this);
     this.observedRun = observedRunOf(this);
     this.shownMachines = options.setup?.shownMachines ?? [];
+    this.checker = setup.createChecker?.(this) ?? null;
     this.#host = setup.host ?? cluster;
     this.#addressBase = world.addCluster(this.observer);
     this.#sources = [
@@ -145,7 +149,7 @@ export class VirtualCluster {
 
   /** Whether the observers or a fault need the messages in the frames between nodes. */
   get readsFrames(): boolean {
-    return this.segments !== null || this.#observers.length > 0 || this.#framesTrigger.isArmed;
+    return this.checker?.readsFrames === true || this.#observers.length > 0 || this.#framesTrigger.isArmed;
   }
 
   /** Whether placement controllers replace the replicas of a lost disk. */
@@ -247,7 +251,8 @@ export class VirtualCluster {
 
   /** Must be called before a node opens a replica. */
   groupOpens(id: number): void {
-    while (this.groups.length < id) this.addGroup(new SimulatedGroup(this, MAIN_GROUP + this.groups.length));
+    for (let next = MAIN_GROUP + this.groups.length; next <= id; next++)
+      this.addGroup(new SimulatedGroup(this, next, this.checker?.observeGroup(next) ?? { observers: [] }));
   }
 
   protected addGroup(group: SimulatedGroup): void {
@@ -345,7 +350,7 @@ export class VirtualCluster {
   }
 
   diskOperates(node: VirtualNode, operation: DiskOperation): void {
-    if (this.segments !== null) checkFinalName(node.id, operation, this.report);
+    this.checker?.diskOperates?.(node.id, operation);
     if (this.#operationsTrigger.isArmed) this.#operationsTrigger.fire({ node, operation });
   }
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { createLogChecker } from "../../../sim/src/campaign/invariants/log-checker.ts";
 import { counter, Ledger } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { TwoSites, type TwoSitesOptions } from "../../../sim/src/campaign/scenarios/standby/two-sites.ts";
 import { VirtualWorld } from "../../../sim/src/world/virtual-world.ts";
@@ -14,7 +15,7 @@ export function startTwoSites(t: { after(cleanUp: () => void): void }, options: 
 
 /** Like `startTwoSites`, but the test also fails if a log breaks an invariant of the simulator. */
 export async function startCheckedSites(...[t, options]: Parameters<typeof startTwoSites>): Promise<TwoSites> {
-  const sites = await startTwoSites(t, { ...options, setup: { isChecked: true } });
+  const sites = await startTwoSites(t, { ...options, setup: { createChecker: createLogChecker } });
   t.after(() => assert.equal(sites.world.violation, null));
   return sites;
 }

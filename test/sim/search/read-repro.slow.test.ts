@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { configOf, type Repro, readRepro, replayRepro, scheduleOf } from "@quorate/sim";
+import { configOf, type Repro, readRepro, readSavedRun, replayRepro, scheduleOf } from "@quorate/sim";
 import { finished } from "../../quorate/command.ts";
 import { simulatorCommand } from "../command.ts";
 
@@ -46,7 +46,7 @@ const WRONG: readonly (readonly [text: string, message: RegExp])[] = [
 
 test("a saved run is read as it was written; of one that is not whole, the first field that is wrong is named", () => {
   assert.deepEqual(readRepro(saved(JSON.stringify(GOOD))), JSON.parse(JSON.stringify(GOOD)));
-  for (const [text, message] of WRONG) assert.throws(() => readRepro(saved(text)), { code: "BAD_REPRO", message });
+  for (const [text, message] of WRONG) assert.throws(() => readSavedRun(saved(text)), { code: "BAD_REPRO", message });
   assert.throws(() => readRepro(join(folder, "none.json")), {
     code: "UNREADABLE",
     message: /none\.json cannot be read/u,
@@ -67,7 +67,7 @@ test("the command that is to replay what it cannot says so in one line, and exit
 test("a saved run of an unknown scenario is refused before it runs", async () => {
   const plan = { scenario: "one-site", workloads: ["knitting"], turn: 0 };
   const file = saved(JSON.stringify({ ...GOOD, machines: ["kv", "lock", "probe"], config: { ...config, plan } }));
-  await assert.rejects(replayRepro(readRepro(file)), { code: "BAD_REPRO", message: /needs "knitting"/u });
+  await assert.rejects(replayRepro(readSavedRun(file)), { code: "BAD_REPRO", message: /needs "knitting"/u });
 });
 
 test("the command searches in place of another release's replay that passes, and exits with 1", async () => {

@@ -3,7 +3,7 @@ import { lockMachine } from "@quorate/lock";
 import { rangesMachine } from "@quorate/keyed";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import { initialPositions, type PositionRange } from "@quorate/ranges";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import { DEADLINE_OPERATIONS } from "../facts/operations.ts";
 import { type LogMachines, MAIN_GROUP, OWN_MACHINES } from "../model/machines-under-test.ts";
 import { backupProgram, saveAndRestore } from "./backup-program.ts";

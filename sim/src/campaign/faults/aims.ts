@@ -1,4 +1,4 @@
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import type { FaultKind } from "../../world/facts/fault.ts";
 import { evenDraws } from "./draws.ts";
 import { MEDIUM_EVERY } from "./scale.ts";

@@ -3,7 +3,8 @@ import { kv } from "@quorate/kv";
 import { createClientOpener } from "../../world/sockets.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
-import { type ModelFault, describeDuration, DO_NOTHING } from "../../faults/strike.ts";
+import { describeDuration, DO_NOTHING } from "../../faults/strike.ts";
+import type { ModelFault } from "./model-fault.ts";
 
 /** Event handlers that do nothing, for sockets whose client ignores all events. */
 const NO_HANDLERS = {

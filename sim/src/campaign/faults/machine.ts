@@ -1,7 +1,8 @@
 import { DISK_REPLACEMENTS, MEMBERSHIP_CHANGES } from "./fault-effects.ts";
 import type { Fault, FaultKind } from "../../world/facts/fault.ts";
 import type { Deviation } from "../model/impurity.ts";
-import { describeDuration, DO_NOTHING, type ModelFault } from "../../faults/strike.ts";
+import { describeDuration, DO_NOTHING } from "../../faults/strike.ts";
+import type { ModelFault } from "./model-fault.ts";
 
 /** Makes some commands of the keyed machine exhaust the stack of one node, of all others, or of all. */
 export const shortStack: ModelFault = {

@@ -3,16 +3,8 @@ import type { VirtualNode } from "../../world/virtual-node.ts";
 import { cutOff } from "../../faults/leader.ts";
 import { scripted } from "../../faults/script.ts";
 import type { Fault } from "../../world/facts/fault.ts";
-import {
-  undoAll,
-  type FaultDefinition,
-  type ModelFault,
-  type ModelTargets,
-  describeDuration,
-  DO_NOTHING,
-  once,
-  type Undo,
-} from "../../faults/strike.ts";
+import { undoAll, describeDuration, DO_NOTHING, once, type Undo } from "../../faults/strike.ts";
+import type { ModelFault, ModelTargets } from "./model-fault.ts";
 
 /** Maximum time from the proposal of a membership change to the power loss, in milliseconds. */
 const POWER_LOSS_DELAY_MS_MAX = 8;
@@ -295,22 +287,3 @@ function removeUnheard({ cluster, group: { id: group, operator } }: ModelTargets
   time.after(RETURN_CHECK_MS, check);
   return end;
 }
-
-/** Asks the leader to transfer its leadership to another node. */
-export const transfer: FaultDefinition = {
-  strike: ({ cluster: { nodes }, group: { operator }, node }) => {
-    operator.transferTo(node === operator.leader() ? (node.id % nodes.length) + 1 : node.id);
-    return DO_NOTHING;
-  },
-  describe: ({ node, ofGroup }) =>
-    `the operator transfers leadership${ofGroup} to ${node} or, if that leads, to the next node`,
-};
-
-/** Asks the leader to step down. */
-export const stepDown: FaultDefinition = {
-  strike: ({ group: { operator } }) => {
-    operator.stepDown();
-    return DO_NOTHING;
-  },
-  describe: ({ leader }) => `the operator tells ${leader} to step down`,
-};

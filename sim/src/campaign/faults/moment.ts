@@ -2,7 +2,8 @@ import type { Fault } from "../../world/facts/fault.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import { pauseProcess } from "../../faults/crash.ts";
-import { describeDuration, DO_NOTHING, type FaultDefinition, once, type Undo, cutLinks } from "../../faults/strike.ts";
+import { describeDuration, DO_NOTHING, once, type Undo, cutLinks } from "../../faults/strike.ts";
+import type { ModelFault } from "./model-fault.ts";
 
 /** How long the fault waits for its moment. */
 const ARMED_MS = 1000;
@@ -38,11 +39,11 @@ function effectOf({ randomBits }: Fault): Effect {
 }
 
 /** Hits the next node that reaches the run's moment: right after that step, or up to 3 ms later. */
-export const atMoment: FaultDefinition = {
-  strike: ({ cluster, config, fault }) => {
+export const atMoment: ModelFault = {
+  strike: ({ cluster, fault }) => {
     let isOver = false;
     let end = DO_NOTHING;
-    const disarm = cluster.whenReached(config.moment ?? DEFAULT_MOMENT, (node) =>
+    const disarm = cluster.whenReached(cluster.config.moment ?? DEFAULT_MOMENT, (node) =>
       cluster.time.after([0, 0, 1, 3][(fault.randomBits >>> 4) % 4]!, () => {
         if (isOver) return;
         cluster.coverage.hit("fault at a named moment");

@@ -1,4 +1,4 @@
-import type { ConfigOptions } from "../../world/facts/config.ts";
+import type { ConfigOptions } from "../facts/config.ts";
 
 /** The duration of a run and the size of its cluster. A run picks one value from each list. */
 export interface Scale {

@@ -1,4 +1,4 @@
-import type { ConfigOptions, RunConfig } from "../../world/facts/config.ts";
+import type { ConfigOptions, RunConfig } from "../facts/config.ts";
 import { hashText, keyedBits, keyedFraction, Purpose } from "../../world/facts/keyed-random.ts";
 import {
   DEADLINE_OPERATIONS,

@@ -2,7 +2,7 @@ import { KV_NAME } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { RANGES_MACHINE } from "@quorate/keyed";
 import type { MachineDefinition, Shape } from "@quorate/machine";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import { withApplyHook } from "./apply-hook.ts";
 
 /** The state machines that run in the log of one group. */

@@ -1,7 +1,8 @@
 import type { Code, QuorateError } from "@quorate/base";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { Report, Violation } from "../../world/facts/catalogue.ts";
-import { CLUSTER, type RunConfig } from "../../world/facts/config.ts";
+import { CLUSTER } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import type { CoverageEvent } from "../../world/facts/coverage.ts";
 import type { Observer } from "../../world/facts/observer.ts";
 import { ForcedLocks } from "../ghost/forced-locks.ts";
@@ -9,6 +10,7 @@ import { ClientHistory } from "../ghost/history.ts";
 import { LockClaims } from "../ghost/lock-claims.ts";
 import { CatalogChecker } from "../invariants/catalog.ts";
 import type { Checks } from "../invariants/checks.ts";
+import { createLogChecker, type LogChecker } from "../invariants/log-checker.ts";
 import type { ActiveMemberships } from "../../world/active-memberships.ts";
 import { clocksOf } from "../../world/machine-clocks.ts";
 import { VirtualCluster } from "../../world/virtual-cluster.ts";
@@ -48,6 +50,7 @@ const EVENTS_BY_ERROR: Partial<Readonly<Record<Code, CoverageEvent>>> = {
  * choose the members, releases and settings.
  */
 export class ModelCluster extends VirtualCluster {
+  declare readonly checker: LogChecker | null;
   declare readonly groups: ModelGroup[];
   /** The living clients. A dead client is replaced by a new one. */
   declare readonly clients: SimulatedClient[];
@@ -89,7 +92,8 @@ export class ModelCluster extends VirtualCluster {
     isChecked: boolean,
   ) {
     const { nodes, electionTimeoutMs, wire, kinds: faultKinds } = config;
-    const setup = { wire, isChecked, faultKinds, bufferBytes: BUFFER_BYTES, host: "node" };
+    const createChecker = isChecked ? createLogChecker : null;
+    const setup = { wire, createChecker, faultKinds, bufferBytes: BUFFER_BYTES, host: "node" };
     super(world, { cluster: CLUSTER, nodes, electionTimeoutMs, setup });
     this.config = config;
     this.systemUnderTest = systemUnderTest;

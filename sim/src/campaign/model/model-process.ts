@@ -4,7 +4,7 @@ import type { NodeHooks } from "@quorate/cluster";
 import { initialMembers, type ReplicaOptions, type ReplicaState, withoutSync } from "@quorate/log";
 import type { MachineDefinition, MachineFault, Shape } from "@quorate/machine";
 import { type Members, NO_BYTES } from "@quorate/paxos";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import { describeMachineFault } from "../../world/state/describe-fault.ts";
 import { ObservedComposite } from "../../world/state/observed-composite.ts";
 import type { CatalogChecker } from "../invariants/catalog.ts";

@@ -2,7 +2,7 @@ import { type HostOptions, LOG_LIMITS, SNAPSHOT_DEFAULTS, WAL_DEFAULTS, type Wal
 import type { SessionLimits } from "@quorate/machine";
 import type { NetLimits } from "@quorate/net";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import { keyedFraction, Purpose } from "../../world/facts/keyed-random.ts";
 import { limitsOfPart, type LowLimits } from "../../world/facts/low-limits.ts";
 

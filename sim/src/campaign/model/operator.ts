@@ -2,7 +2,7 @@ import type { QuorateError } from "@quorate/base";
 import { GROUPS_FILE } from "@quorate/cluster";
 import { type Member, type Members, sameMembers } from "@quorate/paxos";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import type { CatalogChecker } from "../invariants/catalog.ts";
 import type { ActiveMemberships } from "../../world/active-memberships.ts";
 import { GroupOperator } from "../../world/group-operator.ts";

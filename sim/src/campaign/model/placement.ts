@@ -4,8 +4,9 @@ import type { Dial } from "@quorate/client";
 import type { AssembledNode } from "@quorate/cluster";
 import type { Replica } from "@quorate/log";
 import type { Member } from "@quorate/paxos";
+import { REPAIR_AFTER_MS } from "../../world/node-options.ts";
 import type { Report } from "../../world/facts/catalogue.ts";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import type { Coverage } from "../../world/facts/coverage.ts";
 import { keyedBits, Purpose } from "../../world/facts/keyed-random.ts";
 import type { CatalogChecker } from "../invariants/catalog.ts";
@@ -15,12 +16,6 @@ import type { VirtualTime } from "../../world/virtual-time.ts";
 
 /** With fewer groups, the controllers would have nothing to balance. */
 const GROUPS_MIN = 3;
-
-/**
- * The value of `repairAfterMs` for all controllers. It is short, so that replicas are replaced
- * within a run.
- */
-export const REPAIR_AFTER_MS = 3000;
 
 /**
  * The settings of the nodes in a run with placement. Their sessions are short, so that another node

@@ -1,5 +1,5 @@
 import { MAJORITY, type QuorumRule } from "@quorate/paxos";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 
 /** Number of failure domains for the quorum rule `zones`. */
 const ZONE_COUNT = 3;

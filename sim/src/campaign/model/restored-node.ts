@@ -3,7 +3,7 @@ import { assembleNode } from "@quorate/cluster";
 import { type Disk, type FormedMember, memoryNetwork } from "@quorate/log";
 import type { Composite } from "@quorate/machine";
 import type { Report } from "../../world/facts/catalogue.ts";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import { IgnoringObserver } from "../../world/facts/observer.ts";
 import { PATIENT } from "../../world/facts/patience.ts";
 import { LAST_RELEASE, machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";

@@ -4,7 +4,7 @@
  */
 import { Worker } from "node:worker_threads";
 import { runCampaign } from "../campaign.ts";
-import type { Plan } from "../../world/facts/config.ts";
+import type { Plan } from "../facts/config.ts";
 import type { FaultKind } from "../../world/facts/fault.ts";
 import type { RecordedFailure } from "../report/record-failure.ts";
 import { VirtualWorld } from "../../world/virtual-world.ts";

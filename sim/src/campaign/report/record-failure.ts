@@ -1,21 +1,18 @@
 import { quorateUnderTest } from "../clients/quorate-under-test.ts";
 import { machineNames } from "../clients/program.ts";
 import { INVARIANTS, type Violation } from "../../world/facts/catalogue.ts";
-import type { InvolvedNodes } from "../../faults/strike.ts";
-import { showFault } from "../../faults/table.ts";
 import type { FailingCase, ShrinkBudget } from "../shrink/attempts.ts";
 import { shrink, type Shrunk } from "../shrink/shrink.ts";
 import { runOnce, type RunResult } from "../run/run.ts";
 import { ORIGIN } from "../../search/origin.ts";
-import type { Repro } from "../../search/repro.ts";
-import { TraceRecorder } from "../../search/trace-recorder.ts";
+import { NOT_STRUCK, TraceRecorder } from "../../search/trace-recorder.ts";
 import type { Failure } from "../../search/write-failure.ts";
-
-export const NOT_STRUCK = "has not struck";
+import type { RunConfig } from "../facts/config.ts";
+import { showFault } from "./show-fault.ts";
 
 /** A failure after shrinking. */
 export interface RecordedFailure {
-  readonly failure: Failure;
+  readonly failure: Failure<RunConfig>;
   /** Number of faults in the original run. */
   readonly faultsBefore: number;
   readonly shrinkRuns: number;
@@ -44,28 +41,20 @@ export async function recordFailure(
     violation === null ? [...shrunk.shrinkLog, "run once more, IT HOLDS: it is not deterministic"] : shrunk.shrinkLog;
   const finalViolation = violation ?? found;
   return {
-    failure: {
-      ...reproOf({ ...shrunk, shrinkLog }, finalViolation, result, recorder.faultOutcomes),
-      trace: recorder.trace(finalViolation),
-    },
+    failure: failureOf({ ...shrunk, shrinkLog }, finalViolation, result, recorder),
     faultsBefore: failing.schedule.length,
     shrinkRuns: runs,
     minimal: minimal && violation?.invariant === found.invariant,
   };
 }
 
-/**
- * Creates the saved form of a failing run that ends with `violation`.
- *
- * @param faultOutcomes - the nodes that each fault involved in this run. The key is the index of
- *   the fault in the schedule.
- */
-export function reproOf(
+/** Creates the saved form and the trace of a recorded run that ends with `violation`. */
+export function failureOf(
   shrunk: Pick<Shrunk, "seed" | "config" | "schedule" | "shrinkLog" | "whyNecessary">,
   violation: Violation,
   { hash, faultLines }: Pick<RunResult, "hash" | "faultLines">,
-  faultOutcomes: ReadonlyMap<number, InvolvedNodes>,
-): Repro {
+  recorder: TraceRecorder,
+): Failure<RunConfig> {
   const { seed, config, schedule, shrinkLog, whyNecessary } = shrunk;
   const systemUnderTest = quorateUnderTest(config);
   const nodeCount = config.nodes + config.spares;
@@ -75,10 +64,20 @@ export function reproOf(
     // In a scenario, only the run knows when each fault has struck, and what it has hit.
     if (faultLines !== undefined) return faultLines.get(index) ?? `${fault.kind} ${NOT_STRUCK}`;
     atMs += fault.gapMs;
-    return showFault(fault, atMs, nodeCount, clients, faultOutcomes.get(index) ?? null);
+    return showFault(fault, atMs, nodeCount, clients, recorder.faultOutcomes.get(index) ?? null);
   });
   const { invariant, witness } = violation;
   const sentence = INVARIANTS[invariant];
   const description = { invariant, sentence, witness, atMs: violation.atMs, hash, faultList, shrinkLog, whyNecessary };
-  return { format: 2, ...ORIGIN, machines: machineNames(systemUnderTest), ...description, seed, config, schedule };
+  const trace = recorder.trace(violation, new Map(faultList.entries()));
+  return {
+    format: 2,
+    ...ORIGIN,
+    machines: machineNames(systemUnderTest),
+    ...description,
+    seed,
+    config,
+    schedule,
+    trace,
+  };
 }

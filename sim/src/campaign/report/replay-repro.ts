@@ -3,7 +3,8 @@ import { quorateUnderTest } from "../clients/quorate-under-test.ts";
 import { runOnce } from "../run/run.ts";
 import { SCENARIO_NAMES } from "../scenarios/draw.ts";
 import { ReproError } from "../../search/read-repro.ts";
-import { reproOf } from "./record-failure.ts";
+import type { RunConfig } from "../facts/config.ts";
+import { failureOf } from "./record-failure.ts";
 import type { Repro } from "../../search/repro.ts";
 import { TraceRecorder } from "../../search/trace-recorder.ts";
 import type { Failure } from "../../search/write-failure.ts";
@@ -17,15 +18,15 @@ export interface ReplayResult {
    */
   readonly isSame: boolean;
   /** The failure of this replay, with its trace; null if no invariant was violated. */
-  readonly failure: Failure | null;
+  readonly failure: Failure<RunConfig> | null;
 }
 
 /**
  * Replays a run that a campaign has saved.
  *
- * @throws ReproError `OTHER_MACHINE` if it is a run of a user's code, or `BAD_REPRO` if its scenario or a workload is unknown.
+ * @throws ReproError `OTHER_MACHINE` if it has other machines, or `BAD_REPRO` if its scenario or a workload is unknown.
  */
-export async function replayRepro(repro: Repro): Promise<ReplayResult> {
+export async function replayRepro(repro: Repro<RunConfig>): Promise<ReplayResult> {
   requireOwnRun(repro);
   const { config, seed, schedule } = repro;
   const recorder = new TraceRecorder();
@@ -33,15 +34,10 @@ export async function replayRepro(repro: Repro): Promise<ReplayResult> {
   const { violation, hash } = result;
   const isSame = violation?.invariant === repro.invariant && hash === repro.hash;
   if (violation === null) return { hash, isSame, failure: null };
-  const newRepro = reproOf(repro, violation, result, recorder.faultOutcomes);
-  return { hash, isSame, failure: { ...newRepro, trace: recorder.trace(violation) } };
+  return { hash, isSame, failure: failureOf(repro, violation, result, recorder) };
 }
 
-function requireOwnRun(repro: Repro): void {
-  if ("replay" in repro) {
-    const advice = "Replay it in the program that found it: simulate({ …, replay: readRepro(FILE) }).";
-    throw new ReproError("OTHER_MACHINE", `simulate() has saved this run. ${advice}`);
-  }
+function requireOwnRun(repro: Repro<RunConfig>): void {
   const { config, machines } = repro;
   const ownMachines = machineNames(quorateUnderTest(config));
   if (ownMachines.join() !== machines.join()) {

@@ -6,6 +6,7 @@ import type { InvariantId, Report } from "../../world/facts/catalogue.ts";
 import type { Fault } from "../../world/facts/fault.ts";
 import { areDefaults } from "../../world/facts/low-limits.ts";
 import { Injector } from "../../faults/injector.ts";
+import { MODEL_FAULTS } from "../faults/table.ts";
 import { DenseChecker } from "../invariants/dense.ts";
 import { ResourceChecker, type ResourceUse } from "../invariants/resources.ts";
 import { OmittedCall } from "../model/call-ledger.ts";
@@ -45,7 +46,7 @@ export class Phases {
   readonly #systemUnderTest: SystemUnderTest;
   readonly #promises: PromiseWatch;
   readonly #programs = new Map<SimulatedClient, Program>();
-  readonly #injector: Injector;
+  readonly #injector: Injector<ModelCluster>;
   readonly #dense: DenseChecker;
   /** All clients of the run, also those that have ended. */
   readonly #clients: SimulatedClient[] = [];
@@ -76,7 +77,7 @@ export class Phases {
     };
     this.#dense = new DenseChecker(this.#waiter, world.coverage);
     world.observe(this.#dense);
-    this.#injector = new Injector(world.world, world.config, schedule);
+    this.#injector = new Injector(world.world, world.config, MODEL_FAULTS, schedule);
     this.#injector.begin([world]);
   }
 

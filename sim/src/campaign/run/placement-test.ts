@@ -1,5 +1,6 @@
 import { MAIN_GROUP, supports } from "../model/machines-under-test.ts";
-import { describeSizes, type Placement, REPAIR_AFTER_MS } from "../model/placement.ts";
+import { REPAIR_AFTER_MS } from "../../world/node-options.ts";
+import { describeSizes, type Placement } from "../model/placement.ts";
 import type { ModelGroup } from "../model/model-group.ts";
 import { eventually, type Problem, type Waiter } from "../../world/facts/patience.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";

@@ -1,11 +1,11 @@
 import { quorateUnderTest } from "../clients/quorate-under-test.ts";
 import { setKnobs } from "../../world/facts/data-limits.ts";
 import type { Fault } from "../../world/facts/fault.ts";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import type { Observer } from "../../world/facts/observer.ts";
 import { PromiseWatch } from "../../world/drain.ts";
 import { findScenario } from "../scenarios/index.ts";
-import { runScenario } from "../../faults/scenario.ts";
+import { runScenario } from "../scenarios/scenario.ts";
 import { describeError, resultOf, type RunResult } from "../../world/run-result.ts";
 import { VirtualWorld } from "../../world/virtual-world.ts";
 import { Phases } from "./phases.ts";

@@ -2,7 +2,7 @@
 import { DenseChecker, type Timed } from "../invariants/dense.ts";
 import { PATIENT } from "../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
-import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { ScenarioRun } from "./scenario.ts";
 import { attempt, type NamedStep, type Step } from "./workloads/workload.ts";
 
 export const DENSE_KEY = "dense";

@@ -1,6 +1,6 @@
 import type { InvariantId } from "../../world/facts/catalogue.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
-import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { ScenarioRun } from "./scenario.ts";
 
 /** A replica that differs repairs itself from a peer, so a later comparison of the states would miss the bug. */
 export function checkNoneDiverged(run: ScenarioRun, { nodes }: VirtualCluster, invariant: InvariantId): void {

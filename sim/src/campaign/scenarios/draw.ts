@@ -1,5 +1,5 @@
 /** Deals a scenario and its workloads to a seed, and draws its faults and limits. */
-import type { Plan, RunConfig } from "../../world/facts/config.ts";
+import type { Plan, RunConfig } from "../facts/config.ts";
 import { type Fault, FAULT_FAMILIES, type FaultKind, ROW_KINDS, SCENARIO_KINDS } from "../../world/facts/fault.ts";
 import { dataLimitsOf, hasDataOnDisk } from "../../world/facts/data-limits.ts";
 import { ALL_LOW_VALUES, type LowLimits } from "../../world/facts/low-limits.ts";
@@ -8,7 +8,7 @@ import { scheduleOf } from "../../faults/schedule.ts";
 import { configOf } from "../faults/swarm.ts";
 import { findScenario, SCENARIOS } from "./index.ts";
 import { Random } from "../../world/facts/random.ts";
-import type { FaultWishes } from "../../faults/scenario.ts";
+import type { FaultWishes } from "./scenario.ts";
 import { WORKLOADS } from "./workloads/index.ts";
 import { sample } from "./workloads/workload.ts";
 

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { check, HistoryRecorder, type Model, type Scalar, showOperation } from "@quorate/check";
 import type { InvariantId } from "../../world/facts/catalogue.ts";
-import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { ScenarioRun } from "./scenario.ts";
 
 /** The calls of a scenario, as their callers saw them. */
 export class CallHistory {

@@ -7,7 +7,7 @@ import { oldLogs } from "./old-logs/scenario.ts";
 import { oneSite } from "./one-site/scenario.ts";
 import { overload } from "./overload/scenario.ts";
 import { leaderless } from "./registers/scenario.ts";
-import type { Scenario } from "../../faults/scenario.ts";
+import type { Scenario } from "./scenario.ts";
 import { service } from "./service/scenario.ts";
 import { sites } from "./sites/scenario.ts";
 import { standby } from "./standby/scenario.ts";

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { isTransient } from "@quorate/sdk";
 import { STUCK_MS } from "../../world/facts/patience.ts";
-import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { ScenarioRun } from "./scenario.ts";
 
 /** Repeats a call while it is refused for a passing reason. */
 export async function insist<T>(run: ScenarioRun, call: () => Promise<T>): Promise<T> {

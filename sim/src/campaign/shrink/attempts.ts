@@ -1,6 +1,6 @@
 import type { Fault } from "../../world/facts/fault.ts";
 import type { InvariantId, Violation } from "../../world/facts/catalogue.ts";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { RunConfig } from "../facts/config.ts";
 import { runOnce, type RunResult } from "../run/run.ts";
 
 /** A run that violates an invariant. */

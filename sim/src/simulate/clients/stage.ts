@@ -1,6 +1,6 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { Draws } from "../story/draws.ts";
-import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { FaultedRun } from "../../faults/faulted-run.ts";
 import type { Stage } from "../faults/stage.ts";
 import type { DueTimes } from "../faults/due-times.ts";
 import type { Leaks } from "./leaks.ts";
@@ -8,7 +8,7 @@ import type { TcpNetwork } from "../tcp/network.ts";
 
 /** What all lives of one run share. */
 export interface ClientStage extends Stage {
-  readonly run: ScenarioRun;
+  readonly run: FaultedRun;
   readonly draws: Draws;
   readonly tcp: TcpNetwork;
   readonly leaks: Leaks;

@@ -9,7 +9,7 @@
 import type { RunPlan } from "../faults/run-plan.ts";
 import { Draws } from "../story/draws.ts";
 import { eventually, STUCK_MS } from "../../world/facts/patience.ts";
-import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { FaultedRun } from "../../faults/faulted-run.ts";
 import { findDatabases } from "../databases/database.ts";
 import { Habits } from "../faults/habits.ts";
 import { HostAim } from "../faults/host-aim.ts";
@@ -44,12 +44,12 @@ export class Application {
   lastInvariant = -1;
   hasUnfinishedEntry = false;
   readonly #topLevelMs: number;
-  readonly #run: ScenarioRun;
+  readonly #run: FaultedRun;
   readonly #options: AnyOptions;
   readonly #stage: ClientStage;
 
   constructor(
-    run: ScenarioRun,
+    run: FaultedRun,
     options: AnyOptions,
     replay: ApplicationRun,
     plan: RunPlan,

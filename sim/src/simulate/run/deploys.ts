@@ -2,7 +2,7 @@ import { type AppCode, appMachine, codeMachine, type LoadCode, loadApp, watchBui
 import { QuorateError } from "@quorate/base";
 import { applyDeploy, planDeploy } from "@quorate/cluster";
 import type { MachineDefinition, Shape } from "@quorate/machine";
-import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { FaultedRun } from "../../faults/faulted-run.ts";
 import { eventually } from "../../world/facts/patience.ts";
 import { withRoomGlobals } from "../../world/room-globals.ts";
 import { simulatedRunners } from "../../world/runners.ts";
@@ -52,10 +52,10 @@ export class Deploys {
   /** One line for each deploy after the first. */
   readonly lines: string[] = [];
   readonly machines: readonly MachineDefinition<Shape>[];
-  readonly #run: ScenarioRun;
+  readonly #run: FaultedRun;
   readonly #apps: readonly AppCode[];
 
-  constructor(run: ScenarioRun, modules: readonly object[], onDueDate: DueDateListener) {
+  constructor(run: FaultedRun, modules: readonly object[], onDueDate: DueDateListener) {
     const apps = modules.map((module) => withDueDates(loadModule(module), onDueDate));
     const load: LoadCode = (code) => apps[Number(code)]!;
     this.#run = run;

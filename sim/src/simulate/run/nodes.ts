@@ -10,10 +10,12 @@ import { IgnoringObserver } from "../../world/facts/observer.ts";
 import { eventually, type Problem } from "../../world/facts/patience.ts";
 import { describeMachineFault } from "../../world/state/describe-fault.ts";
 import { ObservedComposite } from "../../world/state/observed-composite.ts";
+import { REPAIR_AFTER_MS } from "../../world/node-options.ts";
 import { awaitRecovery } from "../../world/recovery.ts";
-import type { ScenarioRun, Strike } from "../../faults/scenario.ts";
+import type { FaultedRun, Strike } from "../../faults/faulted-run.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import { CLIENT_ADDRESS_BASE } from "../../world/virtual-world.ts";
+import { createLogChecker } from "../../campaign/invariants/log-checker.ts";
 import { Deploys, type DueDateListener } from "./deploys.ts";
 import type { AnyOptions } from "../options.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
@@ -48,7 +50,7 @@ class Counter extends IgnoringObserver {
 }
 
 /** The nodes themselves notice a machine that throws, and their audits one that is not deterministic. */
-function machineJudges(run: ScenarioRun, machines: readonly MachineDefinition<Shape>[]): Partial<NodeHooks> {
+function machineJudges(run: FaultedRun, machines: readonly MachineDefinition<Shape>[]): Partial<NodeHooks> {
   let batch: Uint8Array = NO_BYTES;
   let lastFault: MachineFault | null = null;
   return {
@@ -73,10 +75,10 @@ export class Nodes {
   readonly cluster: VirtualCluster;
   readonly upgrade: RollingUpgrade | null;
   readonly deploys: Deploys | null;
-  readonly #run: ScenarioRun;
+  readonly #run: FaultedRun;
   readonly #keyedNames: readonly string[];
 
-  constructor(run: ScenarioRun, options: AnyOptions, plan: RunPlan, story: Story, onDueDate: DueDateListener) {
+  constructor(run: FaultedRun, options: AnyOptions, plan: RunPlan, story: Story, onDueDate: DueDateListener) {
     const { app, deploys = [], next } = options;
     const { nodes } = run.config;
     this.deploys = app === undefined ? null : new Deploys(run, [app, ...deploys], onDueDate);
@@ -86,16 +88,16 @@ export class Nodes {
     this.#run = run;
     this.upgrade = next === undefined ? null : new RollingUpgrade(run, [...next, ...ofApp]);
     this.#keyedNames = machines.filter(({ positions }) => positions !== undefined).map(({ name }) => name);
-    this.cluster = run.createCluster({
+    this.cluster = run.addCluster({
       nodes,
       machines,
       perNode: ({ id }) => this.upgrade?.optionsOf(id) ?? {},
       // A longer tick lets more deadlines share a turn, which makes a run cheaper.
       limits: { checkpointEntries: plan.hasFrequentSnapshots ? 12 : 1000, tickMs: 30 },
       hooks: machineJudges(run, next ?? options.machines ?? []),
-      repairAfterMs: 3_000,
+      repairAfterMs: REPAIR_AFTER_MS,
       // Only machines of the user can make replicas differ.
-      setup: { isChecked: machines.length > ofApp.length, shownMachines },
+      setup: { createChecker: machines.length > ofApp.length ? createLogChecker : null, shownMachines },
     });
     this.cluster.dataLossGuard.lossesMax = 1;
     this.cluster.observe(new Counter(story));

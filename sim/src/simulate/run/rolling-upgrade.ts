@@ -1,5 +1,5 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
-import type { ScenarioRun } from "../../faults/scenario.ts";
+import type { FaultedRun } from "../../faults/faulted-run.ts";
 import { eventually } from "../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 
@@ -7,11 +7,11 @@ import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 export class RollingUpgrade {
   /** One line for each node that was upgraded. */
   readonly lines: string[] = [];
-  readonly #run: ScenarioRun;
+  readonly #run: FaultedRun;
   readonly #next: readonly MachineDefinition<Shape>[];
   readonly #upgraded = new Set<number>();
 
-  constructor(run: ScenarioRun, next: readonly MachineDefinition<Shape>[]) {
+  constructor(run: FaultedRun, next: readonly MachineDefinition<Shape>[]) {
     this.#run = run;
     this.#next = next;
   }

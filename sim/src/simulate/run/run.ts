@@ -1,10 +1,9 @@
 /** Simulates one run of an application, and gathers what reports, shrinking and replays need of it. */
 import type { Draw } from "../story/draws.ts";
-import type { RunConfig } from "../../world/facts/config.ts";
+import type { WorldConfig } from "../../world/facts/config.ts";
 import type { Fault } from "../../world/facts/fault.ts";
 import { keepFaults, scheduleOf } from "../../faults/schedule.ts";
-import { configOf } from "../../campaign/faults/swarm.ts";
-import { runScenario, type ScenarioRun } from "../../faults/scenario.ts";
+import { FaultedRun } from "../../faults/faulted-run.ts";
 import type { RunResult } from "../../world/run-result.ts";
 import { NAMES } from "../faults/names.ts";
 import { hasSchedule, planRun } from "../faults/plan.ts";
@@ -34,7 +33,7 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
   readonly fileWarning: string | null;
   /** The calls whose TTLs a skip of time has ended. */
   readonly skippedTtls: readonly string[];
-  readonly config: RunConfig;
+  readonly config: WorldConfig;
   readonly schedule: readonly Fault[];
   /** The index of the application's invariant that ran last; −1 if the run ended before them. */
   readonly lastInvariant: number;
@@ -61,30 +60,28 @@ export async function runApplication(
   const drawn = hasSchedule(plan.mode) ? scheduleOf(seed, kinds, plan.seconds, plan.gapMs) : [];
   const numbers = drawn.map((_, index) => index + 1).filter((number) => faults?.includes(number) ?? true);
   const schedule = keepFaults(drawn, numbers);
-  const drawnConfig = configOf(seed, { seconds: 1, nodes: 3, without: [], plant: "none" });
-  const config = {
-    ...drawnConfig,
+  const config: WorldConfig = {
     nodes,
     kinds,
-    valueBytes: 0,
     wire: true,
-    ...(plan.hasShortHistory && { lowLimits: { ...drawnConfig.lowLimits, ...SHORT_HISTORY_LIMITS } }),
+    ...(plan.hasShortHistory && { lowLimits: SHORT_HISTORY_LIMITS }),
   };
-  const scenarioPlan = { scenario: "application", workloads: [], turn: seed };
   let application!: Application;
-  const run = (scenarioRun: ScenarioRun): Promise<void> => {
-    application = new Application(scenarioRun, options, replay, plan, extras.mix);
-    extras.recorder?.follow(application.story, application.lives.all);
-    return Promise.race([
-      application.run(),
-      ...(extras.limitMs === undefined ? [] : [scenarioRun.world.sleep(extras.limitMs)]),
-    ]);
+  const simulateRun = (): Promise<RunResult> => {
+    const run = new FaultedRun(config, seed, schedule, extras.recorder === undefined ? [] : [extras.recorder]);
+    return run.complete(() => {
+      application = new Application(run, options, replay, plan, extras.mix);
+      extras.recorder?.follow(application.story, application.lives.all);
+      return Promise.race([
+        application.run(),
+        ...(extras.limitMs === undefined ? [] : [run.world.sleep(extras.limitMs)]),
+      ]);
+    });
   };
-  const observers = extras.recorder === undefined ? [] : [extras.recorder];
   let fileWarning: string | null = null;
   const warnings = new Set<string>();
   const result = await withVirtualPlatform(
-    () => runScenario({ run }, { ...config, plan: scenarioPlan }, seed, schedule, observers),
+    simulateRun,
     (warning) => (fileWarning = warning),
     extras.recorder !== undefined,
     warnings,

@@ -44,14 +44,12 @@ export class StoryRecorder extends TraceRecorder {
 
   /** Clients and faults get the names that the report has. */
   traceOf({ violation, faultLines }: Pick<RunResult, "violation" | "faultLines">): Trace {
-    const { lanes, events, droppedEvents } = this.trace(violation);
+    const { lanes, events, droppedEvents } = this.trace(violation, faultLines!);
     const nameOf = (id: number): string =>
       this.#clients.find(({ machine }) => machine.address === id)?.name ?? "simulator";
     return {
       lanes: lanes.map((lane) => (lane.kind === "node" ? lane : { ...lane, name: nameOf(lane.id) })),
-      events: events.map((event) =>
-        event.kind === "fault" ? { ...event, text: faultLines?.get(event.id - 1) ?? event.text } : event,
-      ),
+      events,
       droppedEvents,
     };
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { caseOf, namedPlanOf } from "../../../../sim/src/campaign/scenarios/draw.ts";
 import { CLUSTER_OPTIONS, Stage } from "../../../../sim/src/campaign/scenarios/health/stage.ts";
 import { STORIES } from "../../../../sim/src/campaign/scenarios/health/stories.ts";
-import { runScenario } from "../../../../sim/src/faults/scenario.ts";
+import { runScenario } from "../../../../sim/src/campaign/scenarios/scenario.ts";
 
 for (const [seed, story] of Object.keys(STORIES).entries())
   test(`reports and leaders follow the progress of the nodes, with ${story}`, async () => {

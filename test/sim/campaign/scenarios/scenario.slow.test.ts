@@ -7,7 +7,7 @@ import { configOf } from "../../../../sim/src/campaign/faults/swarm.ts";
 import { caseOf, namedPlanOf, planOf } from "../../../../sim/src/campaign/scenarios/draw.ts";
 import { SCENARIOS } from "../../../../sim/src/campaign/scenarios/index.ts";
 import { awaitRecovery } from "../../../../sim/src/world/recovery.ts";
-import { runScenario } from "../../../../sim/src/faults/scenario.ts";
+import { runScenario } from "../../../../sim/src/campaign/scenarios/scenario.ts";
 import { WORKLOADS } from "../../../../sim/src/campaign/scenarios/workloads/index.ts";
 
 const SEED = 2;

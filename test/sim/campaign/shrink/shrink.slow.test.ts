@@ -7,7 +7,7 @@ import {
   configOf,
   FAULT_KINDS,
   type PlantedBug,
-  readRepro,
+  readSavedRun,
   type RecordedFailure,
   recordFailure,
   replayRepro,
@@ -69,7 +69,7 @@ test("reads that skip the leader are found by what was acknowledged before them,
   const folder = mkdtempSync(join(tmpdir(), "quorate-sim-"));
   try {
     const [file, text, page, shiviz] = writeFailure(folder, failure);
-    const repro = readRepro(file!);
+    const repro = readSavedRun(file!);
     const again = await replayRepro(repro);
     assert.deepEqual([again.isSame, again.hash], [true, repro.hash]);
     assert.deepEqual([again.failure?.witness, again.failure?.faultList], [repro.witness, repro.faultList]);

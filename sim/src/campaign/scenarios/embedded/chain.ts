@@ -1,6 +1,6 @@
 /** The reducer that the services share, and the checks of the states that they read from it. */
 import { fromReducer } from "@quorate/machine";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt, startsWith } from "../workloads/workload.ts";
 
 /** The ids of all commands, in the order of the log. So a state shows its whole history. */

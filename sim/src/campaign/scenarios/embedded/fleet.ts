@@ -1,7 +1,7 @@
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { ChainHistory, defineChain } from "./chain.ts";
 import { Instance } from "./instance.ts";
 

@@ -13,7 +13,7 @@ import type { NodeProcess } from "../../../world/node-process.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt } from "../workloads/workload.ts";
 import { type Chain, chain, type ChainHistory } from "./chain.ts";
 

@@ -10,7 +10,7 @@ import { runDensePhase } from "../dense.ts";
 import { insist } from "../patience.ts";
 import type { Random } from "../../../world/facts/random.ts";
 import { awaitRecovery, readmit } from "../../../world/recovery.ts";
-import type { Scenario } from "../../../faults/scenario.ts";
+import type { Scenario } from "../scenario.ts";
 import { chain } from "./chain.ts";
 import {
   type Change,

@@ -6,7 +6,7 @@ import { eventually, PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import { JOURNAL, journal } from "../journal.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { type Flaws, type NoteCommand, notes } from "./machines.ts";
 
 const CALL = { timeoutMs: 3_000 };

@@ -13,7 +13,7 @@ import { codeOf } from "../patience.ts";
 import type { Random } from "../../../world/facts/random.ts";
 import { copyDisks } from "../one-site/copies.ts";
 import { RawSession } from "../raw-session.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { Book, Books } from "./books.ts";
 import { ALARM_MS, type Flaws, machinesOf, MISTAKES, notes } from "./machines.ts";
 

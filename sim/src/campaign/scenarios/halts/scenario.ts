@@ -4,7 +4,7 @@ import { eventually } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import { runDensePhase } from "../dense.ts";
 import { pickTurns } from "../../../world/facts/random.ts";
-import type { Scenario, ScenarioRun } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { Books } from "./books.ts";
 import { EPISODES, LIMITS } from "./episodes.ts";
 import { Flaws, machinesOf, notes } from "./machines.ts";
@@ -27,7 +27,7 @@ export const halts: Scenario = {
     const flaws = new Flaws();
     const cluster = await run.startCluster({
       // The replicas differ on purpose.
-      setup: { isChecked: false },
+      setup: { createChecker: null },
       sessionLimits: LIMITS,
       limits: { checkpointEntries: random.pick([8, 8, 1000]), digestMs: random.pick([50, 1000]) },
       perNode: ({ id }) => ({ machines: machinesOf(flaws, id), isMemoryFull: () => flaws.fullNodes.includes(id) }),

@@ -7,7 +7,7 @@
 import { STEPS_BY_PROTOCOL } from "../../../world/facts/steps.ts";
 import { runDensePhase } from "../dense.ts";
 import { awaitRecovery } from "../../../world/recovery.ts";
-import type { Scenario } from "../../../faults/scenario.ts";
+import type { Scenario } from "../scenario.ts";
 import { CLUSTER_OPTIONS, Stage } from "./stage.ts";
 import { STORIES } from "./stories.ts";
 

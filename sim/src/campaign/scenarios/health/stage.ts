@@ -9,7 +9,7 @@ import type { ClusterOptions, VirtualCluster } from "../../../world/virtual-clus
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { succeeds } from "../workloads/workload.ts";
 
 /** One for each node, so that the placement wants each node to lead. */

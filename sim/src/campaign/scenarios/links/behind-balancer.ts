@@ -2,7 +2,7 @@ import { eventually, PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import { Caller, ledger } from "../overload/caller.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 /** Only a holder whose connection and whose next dial both lead to the failed node is in danger: one in nine. */
 const BALANCED_HOLDERS = 24;

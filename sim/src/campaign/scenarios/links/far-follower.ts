@@ -1,7 +1,7 @@
 import { eventually, PATIENT } from "../../../world/facts/patience.ts";
 import type { ClusterOptions, VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 /** Each message has one entry, as with large values, which would make the run expensive. */
 export const FAR_OPTIONS: ClusterOptions = { electionTimeoutMs: 1_200, limits: { supplyBytesPerTurn: 1 } };

@@ -1,7 +1,7 @@
 import { describeBreach, eventually, PATIENT, type PromisedTime } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import { Caller, ledger } from "../overload/caller.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 /** Longer than a session lives. */
 const CUT_MS = 12_000;

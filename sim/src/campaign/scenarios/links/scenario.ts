@@ -5,7 +5,7 @@
 import { runDensePhase } from "../dense.ts";
 import { ledger } from "../overload/caller.ts";
 import { awaitRecovery } from "../../../world/recovery.ts";
-import type { Scenario } from "../../../faults/scenario.ts";
+import type { Scenario } from "../scenario.ts";
 import { holdBehindBalancer } from "./behind-balancer.ts";
 import { catchUpFromAfar, FAR_OPTIONS } from "./far-follower.ts";
 import { callThroughFollowers } from "./only-followers.ts";

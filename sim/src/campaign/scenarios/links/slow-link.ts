@@ -1,7 +1,7 @@
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import { Caller } from "../overload/caller.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt } from "../workloads/workload.ts";
 
 const VALUE = new Uint8Array(60_000);

@@ -1,7 +1,7 @@
 import { LeaseBelief } from "../../ghost/lease-belief.ts";
 import { PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt } from "../workloads/workload.ts";
 
 /** Longer than any session lives, so that only the leases can make the pause after the loss long enough. */

@@ -9,7 +9,7 @@ import { GroupGhost } from "../mix/group-ghost.ts";
 import { Load } from "../mix/load.ts";
 import { driveMoves, operate } from "../mix/movers.ts";
 import { attempt } from "../workloads/workload.ts";
-import type { Scenario, ScenarioRun } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { TwoSites } from "../standby/two-sites.ts";
 import { cutFromStandby } from "./cuts.ts";
 import { LostLeases } from "./lost-leases.ts";

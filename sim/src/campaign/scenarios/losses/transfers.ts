@@ -17,7 +17,7 @@ import {
   type Target,
   type Workload,
 } from "../workloads/workload.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 interface Entry {
   readonly id: string;

@@ -10,7 +10,7 @@ import { commandsOf } from "../../../world/state/value.ts";
 import { eventually } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 const STEPS = ["clock", "call", "reserve", "decide", "resolve", "reserve-slice", "import", "pause", "effects deliver"];
 

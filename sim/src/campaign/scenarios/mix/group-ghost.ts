@@ -4,7 +4,7 @@ import type { Entry } from "@quorate/paxos";
 import { ALL_KEYS, hasKey, MAIN_GROUP, overlaps, ROUTING_END } from "@quorate/ranges";
 import { IgnoringObserver } from "../../../world/facts/observer.ts";
 import { nameCommand } from "../../../world/facts/steps.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { Target } from "../workloads/workload.ts";
 
 const OWNERSHIP_STEPS = new Set(["reserve-slice", "import", "resolve", "close", "repair"]);

@@ -10,7 +10,7 @@ import { insideOf } from "../../../world/state/observed-composite.ts";
 import { commandsOf, timelineOf } from "../../../world/state/value.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { findSliceLoss, type MovedSlice } from "./moved-slice.ts";
 import { findLoss, judge, viewOf } from "./state-view.ts";
 

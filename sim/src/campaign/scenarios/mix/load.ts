@@ -1,7 +1,7 @@
 import { limitedRights } from "../../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { NamedStep } from "../workloads/workload.ts";
 
 const CLIENTS = 3;

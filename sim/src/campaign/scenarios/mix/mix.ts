@@ -13,7 +13,7 @@ import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import { runDensePhase } from "../dense.ts";
 import { awaitRecovery } from "../../../world/recovery.ts";
-import type { ScenarioRun, Strikes } from "../../../faults/scenario.ts";
+import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { ON_PURPOSE } from "../workloads/deployed-app.ts";
 import { WORKLOADS } from "../workloads/index.ts";
 import { attempt, type NamedStep, type Target, type Workload } from "../workloads/workload.ts";

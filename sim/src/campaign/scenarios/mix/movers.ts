@@ -13,7 +13,7 @@ import {
 } from "@quorate/ranges";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { GroupGhost } from "./group-ghost.ts";
 import { type MoveTarget, ORDERS, type Target } from "../workloads/workload.ts";
 

@@ -5,7 +5,7 @@ import type { Replica } from "@quorate/log";
 import { JOURNAL } from "../journal.ts";
 import { codeOf } from "../patience.ts";
 import { RawSession } from "../raw-session.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { encodeOldValue } from "./first-release.ts";
 import { LEDGER } from "./ledger.ts";
 

@@ -10,7 +10,7 @@ import { runDensePhase } from "../dense.ts";
 import { checkNoneDiverged } from "../divergence.ts";
 import { journal } from "../journal.ts";
 import { codeOf, insist } from "../patience.ts";
-import type { Scenario, ScenarioRun } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { encodeOldValue, startFirstRelease } from "./first-release.ts";
 import { ledger } from "./ledger.ts";
 import { type Acknowledged, LOCK, writeOldLog } from "./old-load.ts";
@@ -30,7 +30,7 @@ export const oldLogs: Scenario = {
     const random = run.random("operator");
     const machines = [journal(), ledger(random.below(2) === 0)] as never[];
     const limits = { checkpointEntries: random.pick([3, 1000]) };
-    const cluster = run.createCluster({ machines, limits, setup: { isChecked: false } });
+    const cluster = run.createCluster({ machines, limits, setup: { createChecker: null } });
     const acknowledged = await useFirstRelease(run, cluster);
     if (random.below(3) === 0) await startWithoutLedger(run, cluster.node(1), machines);
     for (const node of cluster.nodes) {

@@ -3,7 +3,7 @@ import type { CallOptions } from "@quorate/machine";
 import { describeBreach, eventually, PATIENT, type PromisedTime } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { GroupGhost } from "../mix/group-ghost.ts";
 import { drawMove } from "../mix/movers.ts";
 import { attempt, keyTarget, ORDERS, succeeds } from "../workloads/workload.ts";

@@ -7,7 +7,7 @@ import { planSalvage, restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup, writeBackup } from "../../clients/backup-file.ts";
 import type { Observer } from "../../../world/facts/observer.ts";
 import type { ClusterOptions, VirtualCluster } from "../../../world/virtual-cluster.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { GroupGhost } from "../mix/group-ghost.ts";
 import type { Copy } from "../workloads/workload.ts";
 
@@ -158,7 +158,7 @@ export async function startCopy(
 ): Promise<VirtualCluster> {
   const { world } = run;
   // The checks of the log need its whole history.
-  const copy = run.createCluster({ ...options, nodes: 1, setup: { isChecked: false, wire: true } });
+  const copy = run.createCluster({ ...options, nodes: 1, setup: { createChecker: null, wire: true } });
   for (const observer of observers) copy.observe(observer);
   const node = copy.node(1);
   const reader = copy.connect();

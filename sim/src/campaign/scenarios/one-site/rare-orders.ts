@@ -4,7 +4,7 @@ import { RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
 import { PATIENT, STUCK_MS } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import { awaitRecovery } from "../../../world/recovery.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { copyDisks, type Disks, type Saved, SLOW_FREEZE_MS, tryBackup } from "./copies.ts";
 import type { GroupGhost } from "../mix/group-ghost.ts";
 import { drawMove } from "../mix/movers.ts";

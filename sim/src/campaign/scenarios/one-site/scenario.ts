@@ -4,7 +4,7 @@ import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import { COLD_EVENTS } from "../mix/cold-groups.ts";
 import { GroupGhost } from "../mix/group-ghost.ts";
 import { Mix, MIX_STEPS } from "../mix/mix.ts";
-import type { Scenario, ScenarioRun } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { Lists } from "../workloads/lists.ts";
 import { contend, outlastCalls } from "./contention.ts";
 import { copyDisks, type Disks, type Saved, saveDisks, startCopy, tryBackup, withSurvivors } from "./copies.ts";

@@ -1,7 +1,7 @@
 import { fromReducer } from "@quorate/machine";
 import { PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt, type Tried } from "../workloads/workload.ts";
 
 type Note = readonly [caller: number, index: number, padding: string];

@@ -6,7 +6,7 @@ import { fromReducer } from "@quorate/machine";
 import { describeBreach, PATIENT, type PromisedTime } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt } from "../workloads/workload.ts";
 import type { Caller } from "./caller.ts";
 

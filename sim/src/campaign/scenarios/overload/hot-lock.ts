@@ -3,7 +3,7 @@
  * is always about to give up. The lock must still pass on at nearly its full rate (K14), and no holder may lose it (K12).
  */
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt } from "../workloads/workload.ts";
 
 const RTT_MS = 40;

@@ -12,7 +12,7 @@ import { STEPS_BY_PROTOCOL } from "../../../world/facts/steps.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import { runDensePhase } from "../dense.ts";
 import { awaitRecovery } from "../../../world/recovery.ts";
-import type { Scenario, ScenarioRun } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { type Call, Caller, ledger } from "./caller.ts";
 import { GreedyReaders } from "./greedy-readers.ts";
 import { floodHotLock } from "./hot-lock.ts";

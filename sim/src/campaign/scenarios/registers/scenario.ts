@@ -9,7 +9,7 @@ import type { VirtualClient } from "../../../world/virtual-world.ts";
 import { runDensePhase } from "../dense.ts";
 import { CallHistory } from "../history.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { Scenario, ScenarioRun } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import type { Step } from "../workloads/workload.ts";
 import { backUp, restore } from "./restore.ts";
 
@@ -58,7 +58,7 @@ export const leaderless: Scenario = {
     const plan = run.random("plan");
     // The checks of the log need its whole history, which a restored store lacks.
     const stores = await Promise.all(
-      ["x", "y", "z"].map((cluster) => run.startCluster({ cluster, nodes: 1, setup: { isChecked: false } })),
+      ["x", "y", "z"].map((cluster) => run.startCluster({ cluster, nodes: 1, setup: { createChecker: null } })),
     );
     const quorums = plan.pick([MAJORITIES, MAJORITIES, MAJORITIES, { w: 3, r: 1 }, { w: 1, r: 3 }, { w: 1, r: 1 }]);
     const operator = connect(stores, quorums);

@@ -6,7 +6,7 @@ import { UntypedRooms } from "@quorate/sdk";
 import { PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { codeOf, insist } from "../patience.ts";
 
 declare const Buffer: { from(text: string): Uint8Array };

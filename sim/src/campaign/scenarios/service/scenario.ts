@@ -5,7 +5,7 @@ import type { NodeOptions } from "../../../world/node-options.ts";
 import { DENSE_KEY, runDensePhase } from "../dense.ts";
 import { checkNoneDiverged } from "../divergence.ts";
 import { pickTurns } from "../../../world/facts/random.ts";
-import type { Scenario, ScenarioRun } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { boxes, sweepOften, useBoxes } from "./boxes.ts";
 import type { Desk } from "./desk.ts";
 import { JOBS } from "./jobs.ts";

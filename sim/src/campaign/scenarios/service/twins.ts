@@ -13,7 +13,7 @@ import { keyspaceRoutes } from "@quorate/sdk";
 import { PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { insist } from "../patience.ts";
 
 export const TWIN_KEYSPACE = "twin";

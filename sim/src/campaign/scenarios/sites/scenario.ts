@@ -11,7 +11,7 @@ import { Mix, MIX_STEPS } from "../mix/mix.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { Scenario, ScenarioRun, Strikes } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun, Strikes } from "../scenario.ts";
 import { drawLayout, findMisplacedVoters, type Layout } from "./layout.ts";
 
 const register = keyed(

@@ -8,7 +8,7 @@ import { IgnoringObserver } from "../../../world/facts/observer.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { TwoSites } from "./two-sites.ts";
 
 const TRIAL_MS = 200;

@@ -3,7 +3,7 @@ import type { Mix } from "../mix/mix.ts";
 import { awaitRecovery } from "../../../world/recovery.ts";
 import type { Interception } from "../../../world/traffic.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
-import type { ScenarioRun, Strikes } from "../../../faults/scenario.ts";
+import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { unlessBug } from "./ghost.ts";
 import type { Plan } from "./plan.ts";
 import type { TwoSites } from "./two-sites.ts";

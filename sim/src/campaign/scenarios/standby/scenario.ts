@@ -7,7 +7,7 @@ import { awaitRecovery } from "../../../world/recovery.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { Scenario, ScenarioRun } from "../../../faults/scenario.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { readRecord, StandbyGhost, unlessBug } from "./ghost.ts";
 import { counter, Ledger } from "./ledger.ts";
 import { drawPlan, type Plan, type Step, STEPS } from "./plan.ts";

@@ -3,7 +3,7 @@ import type { FailoverResult } from "@quorate/cluster";
 import type { Timeline } from "@quorate/log";
 import { eventually, type Problem, type PromisedTime, STUCK_MS } from "../../../world/facts/patience.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { StandbyGhost } from "./ghost.ts";
 import type { Step } from "./plan.ts";
 import type { TwoSites } from "./two-sites.ts";

@@ -58,7 +58,7 @@ export class TwoSites {
       perNode: (process) => this.#optionsOf(process, sizes[0], perNode?.(process) ?? {}),
     });
     // An arbiter that loses its disk begins anew, so the checks of one history do not apply to it.
-    this.arbiterCluster = hasArbiter ? create({ nodes: 1, cluster: "arbiter", setup: { isChecked: false } }) : null;
+    this.arbiterCluster = hasArbiter ? create({ nodes: 1, cluster: "arbiter", setup: { createChecker: null } }) : null;
     this.arbiter = this.arbiterCluster?.nodes ?? [];
     this.east = this.cluster.nodes.slice(0, sizes[0]);
     this.west = this.cluster.nodes.slice(sizes[0]);

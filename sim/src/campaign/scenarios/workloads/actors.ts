@@ -7,7 +7,7 @@ import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import { CallHistory } from "../history.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun, Strike, Strikes } from "../../../faults/scenario.ts";
+import type { ScenarioRun, Strike, Strikes } from "../scenario.ts";
 import { type CounterMessage, counterModel, nextCount } from "./actor-counter.ts";
 import { roomTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 import { type Fate, PROMPT, WorkerNetwork } from "./worker-network.ts";

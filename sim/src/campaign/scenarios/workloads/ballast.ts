@@ -1,6 +1,6 @@
 import { PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt, keyTarget, ORDERS, type Workload } from "./workload.ts";
 
 const PREFIX = "ballast/";

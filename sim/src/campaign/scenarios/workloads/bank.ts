@@ -5,7 +5,7 @@ import type { InvariantId } from "../../../world/facts/catalogue.ts";
 import { PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { drawNames, keyTarget, ORDERS, roomTarget, sample, succeeds, type Workload } from "./workload.ts";
 
 const BALANCE = 10;

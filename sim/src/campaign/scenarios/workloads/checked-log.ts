@@ -2,7 +2,7 @@ import { type Code, type Outcome, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import type { LogEntry, ReplicatedLog } from "@quorate/sdk";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 /** What the checks need of a simulated run, or of a model test. */
 export interface Judge extends Pick<ScenarioRun, "world" | "fail" | "hit"> {

@@ -4,7 +4,7 @@ import { QuorateError } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { type RelayCommand, relays } from "./relays.ts";
 
 const CLOSED = "closed";

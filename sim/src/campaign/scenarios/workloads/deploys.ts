@@ -11,7 +11,7 @@ import { usesTokens } from "../../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { Chains } from "./chains.ts";
 import { attemptDated } from "./dated-call.ts";
 import {

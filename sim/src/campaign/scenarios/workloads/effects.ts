@@ -9,7 +9,7 @@ import { eventually, PATIENT, type Problem, type PromisedTime } from "../../../w
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun, Strike, Strikes } from "../../../faults/scenario.ts";
+import type { ScenarioRun, Strike, Strikes } from "../scenario.ts";
 import { checkClosedRoom, floodClosedRoom } from "./closed-room.ts";
 import { attemptDated } from "./dated-call.ts";
 import { countAppends, FEED_TARGETS, ticker } from "./feed.ts";

@@ -16,7 +16,7 @@ import { eventually, PATIENT, type PromisedTime, STUCK_MS } from "../../../world
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { type Copy, keyTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 /** Each write puts its number into both keys of this range. */

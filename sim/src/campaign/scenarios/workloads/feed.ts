@@ -3,7 +3,7 @@ import { cursorKey, entryKey, LOG_KEYSPACES } from "@quorate/kv";
 import { fromReducer, type ReducerMachineDefinition } from "@quorate/machine";
 import { PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { FEED } from "./relays.ts";
 import { keyTarget, type Target } from "./workload.ts";
 

@@ -1,5 +1,5 @@
 import { checkListAppend, type ListStep, type ListTransaction } from "@quorate/check";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt, type Tried } from "./workload.ts";
 import type { Cell, List } from "./cells.ts";
 

@@ -1,7 +1,7 @@
 import type { HeldLock } from "@quorate/lock";
 import type { LeaseBelief } from "../../ghost/lease-belief.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 interface Belief {
   readonly token: number;

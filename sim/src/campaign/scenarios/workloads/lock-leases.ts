@@ -8,7 +8,7 @@ import { requestIdOf } from "../../../world/seeded-secrets.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { LockHolders } from "./lock-holders.ts";
 import { attempt, type Copy, sample } from "./workload.ts";
 

@@ -6,7 +6,7 @@ import { limitedRights } from "../../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { LockHolders } from "./lock-holders.ts";
 import { LEASE_EVENTS, LockLeases } from "./lock-leases.ts";
 import { attempt, type Copy, keyTarget, sample, type Target, type Workload, type WorkloadKind } from "./workload.ts";

@@ -7,7 +7,7 @@ import { eventually, PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun, Strike, Strikes } from "../../../faults/scenario.ts";
+import type { ScenarioRun, Strike, Strikes } from "../scenario.ts";
 import { CheckedLog, LOG_EVENTS } from "./checked-log.ts";
 import { CheckedStores, type HashStore, type OpenStore, STORE_EVENTS } from "./checked-stores.ts";
 import { type LogCopy, verifyLogCopy, verifyStoreCopy } from "./log-copies.ts";

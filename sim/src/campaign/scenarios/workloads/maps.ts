@@ -8,7 +8,7 @@ import { STEPS_BY_PROTOCOL } from "../../../world/facts/steps.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun, Strikes, Struck } from "../../../faults/scenario.ts";
+import type { ScenarioRun, Strikes, Struck } from "../scenario.ts";
 import {
   compareWithModel,
   defineLeases,

@@ -5,7 +5,7 @@ import { eventually, PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun, Strikes } from "../../../faults/scenario.ts";
+import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { ON_PURPOSE, orders } from "./deployed-app.ts";
 import { WorkerPair } from "./worker-pair.ts";
 import { attempt, isClientDenied, keyTarget, type Target } from "./workload.ts";

@@ -4,7 +4,7 @@ import { type Composite, machineNameOf, machinesOf, type Settlement } from "@quo
 import type { Entry } from "@quorate/paxos";
 import { IgnoringObserver } from "../../../world/facts/observer.ts";
 import { commandsOf } from "../../../world/state/value.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 /** Checks the deploy and the date of the outcomes of single calls and timers, which no client can see (deploy rule 13). */
 export class OutcomeChecker extends IgnoringObserver {

@@ -1,6 +1,6 @@
 import { type Mishap, type RunnerFaults, runnerFaultsOf } from "../../../world/runners.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
-import type { Strike, Strikes } from "../../../faults/scenario.ts";
+import type { Strike, Strikes } from "../scenario.ts";
 
 /** The faults of the runners of a cluster. */
 export class RunnerStrikes {

@@ -1,5 +1,5 @@
 import { PATIENT } from "../../../world/facts/patience.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt, keyTarget, ORDERS, type Workload } from "./workload.ts";
 
 const PREFIX = "seat/";

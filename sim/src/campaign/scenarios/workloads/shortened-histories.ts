@@ -4,7 +4,7 @@ import type { Entry } from "@quorate/paxos";
 import { KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { IgnoringObserver } from "../../../world/facts/observer.ts";
 import { commandsOf } from "../../../world/state/value.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 
 /** The history of a keyspace keeps a change for ten minutes of log time, which a fast clock may halve. */
 const RETAINED_MS = 300_000;

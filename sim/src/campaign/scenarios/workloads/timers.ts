@@ -4,7 +4,7 @@ import { type CallOptions, fromReducer } from "@quorate/machine";
 import { eventually, PATIENT, type PromisedTime } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import type { StepTraps } from "../../../world/step-traps.ts";
 import {
   drawNames,

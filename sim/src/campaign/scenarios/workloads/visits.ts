@@ -2,7 +2,7 @@ import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
 import { fromReducer } from "@quorate/machine";
 import { eventually, PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { drawNames, roomTarget, succeeds, type Workload } from "./workload.ts";
 
 interface Visitors {

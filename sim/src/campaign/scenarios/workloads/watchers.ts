@@ -1,7 +1,7 @@
 import type { Keyspace, KeyspaceWatchEvent } from "@quorate/kv";
 import { eventually } from "../../../world/facts/patience.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { ScenarioRun } from "../../../faults/scenario.ts";
+import type { ScenarioRun } from "../scenario.ts";
 import { attempt, startsWith } from "./workload.ts";
 import { type List, listOfEntry } from "./cells.ts";
 import type { ListHistory } from "./list-history.ts";

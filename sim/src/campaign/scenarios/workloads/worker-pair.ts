@@ -1,7 +1,7 @@
 import { limitedRights } from "../../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
-import type { ScenarioRun, Strike } from "../../../faults/scenario.ts";
+import type { ScenarioRun, Strike } from "../scenario.ts";
 
 /** Two worker processes of a queue. Faults hit them like other clients, and one that is killed is replaced. */
 export class WorkerPair {

@@ -6,7 +6,7 @@ import { KILLED_AGAIN } from "../../../world/runners.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import type { Random } from "../../../world/facts/random.ts";
-import type { FaultWishes, ScenarioRun, Strikes } from "../../../faults/scenario.ts";
+import type { FaultWishes, ScenarioRun, Strikes } from "../scenario.ts";
 
 /** The ordered keyspace in which ranges are cut. */
 export const ORDERS = "orders";
