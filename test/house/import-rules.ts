@@ -313,6 +313,32 @@ function above(base: readonly string[], arrows: Record<string, readonly string[]
   return Object.fromEntries(Object.entries(arrows).map(([folder, lower]) => [folder, [...base, ...lower]]));
 }
 
+const SHARED_SIM_LAYERS = ["world/facts", "world/state", "world", "faults", "search"];
+const SIMULATE_LAYERS = [
+  "files",
+  "platform",
+  "modules",
+  "story",
+  "faults",
+  "tcp",
+  "databases",
+  "clients",
+  "processes",
+  "run",
+  "search",
+].map((folder) => `simulate/${folder}`);
+const CAMPAIGN_LAYERS = [
+  "facts",
+  "ghost",
+  "invariants",
+  "model",
+  "clients",
+  "faults",
+  "scenarios",
+  "run",
+  "shrink",
+  "report",
+].map((folder) => `campaign/${folder}`);
 const CLIENT_LAYERS = ["retry", "connections", "routing", "requests", "sessions", "watches", "groups"];
 
 /**
@@ -358,6 +384,12 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
     "": ["commands", "file", "transactions", "migrations"],
     ...above([""], { commands: ["versions", "old-logs"], versions: ["commands"], "old-logs": ["commands"] }),
     ...above(["", "commands", "versions", "old-logs"], layers("file", "transactions", "migrations", "adapters")),
+  },
+  // Two programs stand on the shared layers, and never import each other. The top of `simulate` has its options.
+  sim: {
+    ...layers(...SHARED_SIM_LAYERS),
+    ...above(SHARED_SIM_LAYERS, { ...above(["simulate"], layers(...SIMULATE_LAYERS)), simulate: SIMULATE_LAYERS }),
+    ...above(SHARED_SIM_LAYERS, layers(...CAMPAIGN_LAYERS, "campaign", "campaign/mutants")),
   },
 };
 
@@ -479,6 +511,7 @@ function refusalInside(roomName: string, file: string, specifier: string): strin
     return `${target} is for old entries, and ${file} does not choose by the version`;
   const from = layerOf(roomName, file);
   const to = layerOf(roomName, target);
+  if (roomName === "sim" && file === "index.ts" && target.startsWith("campaign/")) return "the campaign is not shipped";
   const isEntry = ["index.ts", "internal.ts"].includes(file);
   if (from === to || isEntry) {
     return isEntry && roomName === "log" && to === "node" ? "only its own entry leads to node/" : null;

@@ -1,4 +1,6 @@
+import { MAIN_GROUP } from "@quorate/ranges";
 import { ActiveMemberships } from "./active-memberships.ts";
+import type { Report } from "./facts/catalogue.ts";
 import { combineObservers, type Observer } from "./facts/observer.ts";
 import { GroupOperator } from "./group-operator.ts";
 import type { ClusterView } from "./surroundings.ts";
@@ -13,6 +15,11 @@ export interface GroupObservers {
   readonly observers: readonly Observer[];
   /** Replace `observers` once a failover begins. By default, the same ones go on. */
   readonly observersOfTimelines?: readonly Observer[];
+}
+
+/** Returns a report whose witnesses name the group, unless that is the main group. */
+export function inGroup(report: Report, group: number): Report {
+  return group === MAIN_GROUP ? report : (invariant, witness) => report(invariant, `in group ${group}, ${witness}`);
 }
 
 /** One group of a cluster: nodes that replicate a common log. This class has what the simulator knows about it. */

@@ -386,9 +386,6 @@ function observedRunOf(cluster: VirtualCluster): ObservedRun {
       return clients.length;
     },
     machinesOf: (group) => cluster.machinesOf(group),
-    get hasUserMachines() {
-      return cluster.shownMachines.length > 0;
-    },
     get nowMs() {
       return time.nowMs;
     },

@@ -3,7 +3,7 @@ import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import type { Composite, Settlement } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { IgnoringObserver } from "../../world/facts/observer.ts";
-import { StepOutcomes } from "../../world/state/step-outcomes.ts";
+import { StepOutcomes } from "./step-outcomes.ts";
 import { commandsOf } from "../../world/state/value.ts";
 
 const { command: commandCodec, result: resultCodec } = lockMachine.codecs;

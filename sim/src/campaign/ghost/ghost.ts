@@ -19,7 +19,7 @@ import { GhostBallot } from "./ghost-ballot.ts";
 import { GhostLog } from "./ghost-log.ts";
 import { GhostNode } from "./ghost-node.ts";
 import { type GhostTakeover, noopAt } from "./ghost-takeover.ts";
-import { StepOutcomes } from "../../world/state/step-outcomes.ts";
+import { StepOutcomes } from "./step-outcomes.ts";
 import { type Value, Values } from "../../world/state/value.ts";
 
 /** What the ghosts of all timelines of a group share. A node takes its disk along into the next timeline. */

@@ -11,7 +11,7 @@ import type { Entry } from "@quorate/paxos";
 import { type PositionRange, positionOf } from "@quorate/ranges";
 import { type AnyKeyedMachine, type AnyKeyedShape, PlainKeys } from "../ghost/plain-keys.ts";
 import { BEFORE_COMMANDS, type GhostSessions } from "../ghost/sessions.ts";
-import type { SettledRequest } from "../../world/state/step-outcomes.ts";
+import type { SettledRequest } from "../ghost/step-outcomes.ts";
 import { commandsOf } from "../../world/state/value.ts";
 import { Checker } from "./checker.ts";
 

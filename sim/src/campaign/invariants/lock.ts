@@ -11,7 +11,7 @@ import { type Composite, machineNameOf, type Reply, SESSION_MACHINE } from "@quo
 import type { Entry } from "@quorate/paxos";
 import { LockHistory } from "../ghost/lock-past.ts";
 import type { GhostSessions } from "../ghost/sessions.ts";
-import type { SettledRequest } from "../../world/state/step-outcomes.ts";
+import type { SettledRequest } from "../ghost/step-outcomes.ts";
 import { Checker } from "./checker.ts";
 import { ElectionChecker } from "./election.ts";
 import { DeadlineChecker, type Grant } from "./lock-deadlines.ts";

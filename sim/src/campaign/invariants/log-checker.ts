@@ -1,7 +1,6 @@
 import type { DiskOperation } from "@quorate/log";
-import { MAIN_GROUP } from "@quorate/ranges";
 import type { InvariantId, Report } from "../../world/facts/catalogue.ts";
-import type { GroupObservers } from "../../world/simulated-group.ts";
+import { type GroupObservers, inGroup } from "../../world/simulated-group.ts";
 import { FileReader, SegmentReader } from "../../world/state/disk-reader.ts";
 import type { ClusterChecker, VirtualCluster } from "../../world/virtual-cluster.ts";
 import { Ghost } from "../ghost/ghost.ts";
@@ -39,12 +38,11 @@ export class LogChecker implements ClusterChecker {
     const cluster = this.#cluster;
     const { name, coverage, timelines, observedRun: run } = cluster;
     const createChecks = (ghost: Ghost): Checks => {
-      const where =
-        (ghost.timeline === 0 ? "" : `in timeline ${ghost.timeline}, `) + (id === MAIN_GROUP ? "" : `in group ${id}, `);
+      const where = ghost.timeline === 0 ? "" : `in timeline ${ghost.timeline}, `;
       const report: Report = (invariant, witness) => {
         if (excuses?.(invariant) !== true) cluster.report(invariant, where + witness);
       };
-      return new Checks(ghost, machines, report, coverage);
+      return new Checks(ghost, machines, inGroup(report, id), coverage);
     };
     const checks = createChecks(new Ghost(run, id, new FileReader(name, run, id, this.#segments)));
     // This one is slower, because it asks for the timeline of each event.

@@ -10,7 +10,7 @@ import {
 } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { GhostSessions } from "../ghost/sessions.ts";
-import type { SettledRequest } from "../../world/state/step-outcomes.ts";
+import type { SettledRequest } from "../ghost/step-outcomes.ts";
 import type { CallKind } from "../../world/facts/observer.ts";
 import { Checker } from "./checker.ts";
 

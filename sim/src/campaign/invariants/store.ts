@@ -3,7 +3,7 @@ import type { BatchCommand, Composite, Reply } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { PlainStore } from "../ghost/plain-store.ts";
 import { BEFORE_COMMANDS, type GhostSessions } from "../ghost/sessions.ts";
-import type { SettledRequest } from "../../world/state/step-outcomes.ts";
+import type { SettledRequest } from "../ghost/step-outcomes.ts";
 import { commandsOf } from "../../world/state/value.ts";
 import { Checker } from "./checker.ts";
 import { WatchChecker, type WatchSelection } from "./watch.ts";

@@ -6,6 +6,7 @@ import { catalogMachine } from "@quorate/catalog";
 import { listEffects, nameEnds, type NodeHooks, RangeOperator } from "@quorate/cluster";
 import { type Composite, type MachineDefinition, type MachineFault, machineNameOf, type Shape } from "@quorate/machine";
 import { ALL_KEYS, MAIN_GROUP } from "@quorate/ranges";
+import { inGroup } from "../../world/simulated-group.ts";
 import { IgnoringObserver } from "../../world/facts/observer.ts";
 import { eventually, type Problem } from "../../world/facts/patience.ts";
 import { describeMachineFault } from "../../world/state/describe-fault.ts";
@@ -13,9 +14,9 @@ import { ObservedComposite } from "../../world/state/observed-composite.ts";
 import { REPAIR_AFTER_MS } from "../../world/node-options.ts";
 import { awaitRecovery } from "../../world/recovery.ts";
 import type { FaultedRun, Strike } from "../../faults/faulted-run.ts";
-import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import { ReplicaComparison } from "../../world/state/replica-comparison.ts";
+import type { ClusterChecker, VirtualCluster } from "../../world/virtual-cluster.ts";
 import { CLIENT_ADDRESS_BASE } from "../../world/virtual-world.ts";
-import { createLogChecker } from "../../campaign/invariants/log-checker.ts";
 import { Deploys, type DueDateListener } from "./deploys.ts";
 import type { AnyOptions } from "../options.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
@@ -70,6 +71,17 @@ function machineJudges(run: FaultedRun, machines: readonly MachineDefinition<Sha
   };
 }
 
+/** The audits of the nodes would find the same bugs, but could not say which result or which part of a state differs. */
+function compareReplicas(cluster: VirtualCluster): ClusterChecker {
+  return {
+    readsFrames: false,
+    observeGroup(group) {
+      const report = inGroup(cluster.report, group);
+      return { observers: [new ReplicaComparison({ run: cluster, group, report, comparesAtAudits: true })] };
+    },
+  };
+}
+
 export class Nodes {
   /** With `nodes: 0`, it is empty, and only passes events on to the observers. */
   readonly cluster: VirtualCluster;
@@ -97,7 +109,7 @@ export class Nodes {
       hooks: machineJudges(run, next ?? options.machines ?? []),
       repairAfterMs: REPAIR_AFTER_MS,
       // Only machines of the user can make replicas differ.
-      setup: { createChecker: machines.length > ofApp.length ? createLogChecker : null, shownMachines },
+      setup: { createChecker: machines.length > ofApp.length ? compareReplicas : null, shownMachines },
     });
     this.cluster.dataLossGuard.lossesMax = 1;
     this.cluster.observe(new Counter(story));

@@ -16,8 +16,6 @@ export interface ObservedRun {
    * group.
    */
   machinesOf(group: number): readonly MachineDefinition<Shape>[];
-  /** Whether a user's machines run. Their states are then compared at each audit, which itself names no part that differs. */
-  readonly hasUserMachines?: boolean;
   /** Current true time, in milliseconds since the start of the run. */
   readonly nowMs: number;
   /** The time that the fault `time-jump` has added to all clocks, and that `nowMs` leaves out. */
