@@ -1,8 +1,9 @@
 import type { Fault } from "../world/facts/fault.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { ClientMachine } from "../world/virtual-world.ts";
-import { isLogWrite, starveProcess, pauseProcess } from "./crash.ts";
-import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, cutLinks, MISSED, type Undo } from "./strike.ts";
+import { isLogWrite, starveProcess } from "./crash.ts";
+import { cutLinks, pauseProcess } from "./effects.ts";
+import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, MISSED, type Undo } from "./strike.ts";
 
 /** Stops a client process for a while. */
 export const clientStop: FaultDefinition = {

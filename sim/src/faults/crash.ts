@@ -3,6 +3,7 @@ import type { ClientMachine } from "../world/virtual-world.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { Fault } from "../world/facts/fault.ts";
+import { cutPower, killNode, pauseProcess, shutDownNode } from "./effects.ts";
 import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, type Undo } from "./strike.ts";
 
 const LOG_FOLDER = "wal/";
@@ -16,20 +17,6 @@ const UNIT_WRITE_MS = 2;
  */
 const LONG_TURN_MS_MIN = 10;
 const LONG_TURN_MS_SPREAD = 200;
-
-/**
- * Stops a process until the returned function is called. This simulates a blocked event loop, a
- * debugger or a swapping machine.
- */
-export function pauseProcess(cluster: VirtualCluster, { address: id, process }: VirtualNode | ClientMachine): Undo {
-  if (process === null) return DO_NOTHING;
-  process.stop();
-  cluster.observer.processPaused(id);
-  return () => {
-    process.resume();
-    if (process.isAlive && !process.isStopped) cluster.observer.processResumed(id);
-  };
-}
 
 /**
  * Gives a process little processor time: it stops repeatedly, as if some turns of its event loop
@@ -98,16 +85,9 @@ function hitsClientMachine({ randomBits }: Fault): boolean {
   return randomBits % 4 === 0;
 }
 
-/**
- * Kills a process. Everything that the process wrote to disk remains, even if it was not synced. One time in
- * four, the process may first hand over its groups and close its log.
- */
+/** Kills a node, or one time in four shuts it down. */
 export const kill: FaultDefinition = {
-  strike: ({ node, fault }) => {
-    if (isOrderly(fault)) node.supervisor.stop();
-    else node.kill();
-    return () => node.supervisor.start();
-  },
+  strike: ({ node, fault }) => (isOrderly(fault) ? shutDownNode(node) : killNode(node)),
   describe: ({ node }, fault) =>
     `${node} ${isOrderly(fault) ? "shuts down" : "is killed"}, and restarts ${describeDuration(fault).replace("for", "after")}`,
 };
@@ -123,10 +103,7 @@ function isOrderly({ randomBits }: Fault): boolean {
  */
 export const powerLoss: FaultDefinition = {
   strike: ({ cluster, config, node, fault: { randomBits } }) => {
-    if (!isDuringWrite(randomBits)) {
-      node.losePower(randomBits);
-      return () => node.supervisor.start();
-    }
+    if (!isDuringWrite(randomBits)) return cutPower(node, randomBits);
     // Most writes have only one sector, which is seldom torn.
     const bytesMin = randomBits % 4 === 1 ? 0 : (config.valueBytes ?? 0);
     const isSuchWrite = (writer: VirtualNode, operation: DiskOperation): boolean =>
@@ -182,8 +159,7 @@ function losePowerDuring(
     cluster.time.after((withinMs * ((randomBits >>> 4) % 64)) / 64, () => {
       if (isOver) return;
       onPowerLost();
-      node.losePower(randomBits);
-      start = () => node.supervisor.start();
+      start = cutPower(node, randomBits);
     });
   });
   return () => {
@@ -195,11 +171,6 @@ function losePowerDuring(
 
 /** Cuts the power of all machines at the same time. */
 export const blackout: FaultDefinition = {
-  strike: ({ cluster, fault }) => {
-    for (const each of cluster.nodes) each.losePower(fault.randomBits);
-    return () => {
-      for (const each of cluster.nodes) each.supervisor.start();
-    };
-  },
+  strike: ({ cluster, fault }) => undoAll(...cluster.nodes.map((node) => cutPower(node, fault.randomBits))),
   describe: (_names, fault) => `all nodes lose power ${describeDuration(fault)}`,
 };

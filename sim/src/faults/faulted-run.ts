@@ -14,6 +14,8 @@ import { setTraps } from "../world/traps.ts";
 import { type ClusterOptions, VirtualCluster } from "../world/virtual-cluster.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
 import { Injector, type OwnStrike } from "./injector.ts";
+import type { Ledger } from "./ledger.ts";
+import { showFaultLine } from "./strike.ts";
 import { FAULTS } from "./table.ts";
 
 /** A run that has not ended after this much virtual time violates K1. */
@@ -42,6 +44,7 @@ export class FaultedRun {
   readonly seed: number;
   readonly config: WorldConfig;
   readonly world: VirtualWorld;
+  readonly ledger: Ledger;
   readonly #injector: Injector<VirtualCluster>;
   /** They observe the first cluster. */
   readonly #observers: Observer[];
@@ -54,6 +57,7 @@ export class FaultedRun {
     this.world.areFaultsActive = false;
     this.world.time.onError = (error) => this.#failWith(error);
     this.#injector = new Injector(this.world, config, FAULTS, schedule);
+    this.ledger = this.#injector.ledger;
     this.#observers = [...observers];
   }
 
@@ -127,7 +131,9 @@ export class FaultedRun {
     }
     world.hash.add(world.nowMs);
     world.hash.add(world.time.eventsRun);
-    return { ...resultOf(world), faultLines: this.#injector.lines };
+    const scheduled = this.ledger.records.filter(({ index }) => index !== undefined);
+    const faultLines = new Map(scheduled.map(({ index, atMs, text }) => [index!, showFaultLine(atMs, text)]));
+    return { ...resultOf(world), faultLines };
   }
 
   #failWith(error: unknown): void {

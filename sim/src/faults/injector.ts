@@ -5,16 +5,17 @@ import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import { CLIENT_ADDRESS_BASE, type VirtualWorld } from "../world/virtual-world.ts";
+import { Ledger } from "./ledger.ts";
 import {
   describeDuration,
   type FaultTable,
   type FaultTargets,
   findDefinition,
   MISSED,
-  showFaultLine,
   strengthOf,
   type TargetNames,
   type Undo,
+  undoAll,
 } from "./strike.ts";
 
 /** These kinds wait for their step themselves. */
@@ -41,14 +42,11 @@ interface Place<Cluster> {
 
 /** The time of the schedule passes only between `begin` and `end`, which a run may call repeatedly. */
 export class Injector<Cluster extends VirtualCluster> {
-  /** Describes each fault that has struck, by its index in the schedule. */
-  readonly lines: Map<number, string> = new Map();
+  readonly ledger: Ledger;
   readonly #world: VirtualWorld;
   readonly #config: WorldConfig;
   readonly #table: FaultTable<Cluster>;
   readonly #schedule: readonly Fault[];
-  /** The functions that end the faults in force. */
-  readonly #active = new Set<Undo>();
   /** The faults that wait for their step, by index. They keep waiting from one period to the next. */
   readonly #aimed = new Set<number>();
   /** Null while no fault may strike. */
@@ -58,6 +56,7 @@ export class Injector<Cluster extends VirtualCluster> {
   #nextIndex = 0;
 
   constructor(world: VirtualWorld, config: WorldConfig, table: FaultTable<Cluster>, schedule: readonly Fault[]) {
+    this.ledger = new Ledger(world.time);
     this.#world = world;
     this.#config = config;
     this.#table = table;
@@ -91,7 +90,7 @@ export class Injector<Cluster extends VirtualCluster> {
     this.#period = null;
     this.#passedMs += this.#world.nowMs - this.#beganMs;
     this.#world.areFaultsActive = false;
-    for (const undo of [...this.#active]) undo();
+    this.ledger.endAll("scheduled");
   }
 
   /** This ends with the other faults, so that the bounds on time after healing need no allowance for it. */
@@ -99,11 +98,7 @@ export class Injector<Cluster extends VirtualCluster> {
     const { slowDiskShare = 0 } = this.#config;
     if (slowDiskShare === 0) return;
     const undos = clusters.flatMap(({ nodes }) => nodes.map(({ disk }) => disk.slowDown(slowDiskShare)));
-    const end = (): void => {
-      this.#active.delete(end);
-      for (const undo of undos) undo();
-    };
-    this.#active.add(end);
+    this.ledger.keepActive(Infinity, undoAll(...undos), "scheduled");
   }
 
   #reached(moment: string, at: object, group: number): void {
@@ -132,15 +127,13 @@ export class Injector<Cluster extends VirtualCluster> {
     const what = own ? `${own.what} ${describeDuration(fault)}` : definition.describe(namesOf(targets), fault);
     const end = own ? own.end : definition.strike(targets);
     const undo = (): void => {
-      if (!this.#active.delete(undo)) return;
       end?.();
       cluster.observer.faultEnded(index, fault);
     };
-    this.#active.add(undo);
-    this.#world.time.after(definition.durationMs?.(fault) ?? fault.forMs, undo);
+    this.ledger.keepActive(definition.durationMs?.(fault) ?? fault.forMs, undo, "scheduled");
     if (end === MISSED) return;
     const when = place === null ? "" : `at ${fault.step}, `;
-    this.lines.set(index, showFaultLine(this.#world.nowMs, when + what));
+    this.ledger.record({ cause: "scheduled", kind: fault.kind, target: "", text: when + what, index });
   }
 
   /** The fields `node` and `peer` of a fault select its targets. Returns null if no group exists yet. */

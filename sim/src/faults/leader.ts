@@ -4,8 +4,9 @@ import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { Fault } from "../world/facts/fault.ts";
 import { breakConnections } from "./client.ts";
+import { cutLinks, cutPower, killNode } from "./effects.ts";
 import { scripted } from "./script.ts";
-import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, cutLinks, once, type Undo } from "./strike.ts";
+import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, once, type Undo } from "./strike.ts";
 
 /** Minimum duration of the fault `leader-storm`, in milliseconds. */
 const STORM_MS_MIN = 500;
@@ -92,9 +93,7 @@ export const leaderCrash: FaultDefinition = {
     const disarm = cluster.whenAccepts(group.id, (leader) => {
       cluster.time.after(randomBits % 4, () => {
         if (isOver) return;
-        if (randomBits % 8 < 4) leader.losePower(randomBits);
-        else leader.kill();
-        start = () => leader.supervisor.start();
+        start = randomBits % 8 < 4 ? cutPower(leader, randomBits) : killNode(leader);
       });
     });
     return () => {

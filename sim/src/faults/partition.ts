@@ -2,16 +2,8 @@ import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import { CLIENT_ADDRESS_BASE } from "../world/virtual-world.ts";
-import {
-  undoAll,
-  type FaultDefinition,
-  describeDuration,
-  DO_NOTHING,
-  MISSED,
-  cutLinks,
-  once,
-  type Undo,
-} from "./strike.ts";
+import { cutLinks, cutOffNode } from "./effects.ts";
+import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, MISSED, once, type Undo } from "./strike.ts";
 
 /** Far shorter than the time between two heartbeats. */
 const OPENED_CHECK_MS = 1;
@@ -75,12 +67,7 @@ export function cutOffOnceOpened(
     if (isOver) return;
     const opened = groups.find(({ id }) => node.replicaOf(id) !== null);
     if (opened === undefined) return cluster.time.after(OPENED_CHECK_MS, check);
-    heal = once(
-      cutLinks(
-        node,
-        cluster.nodes.filter((other) => other !== node),
-      ),
-    );
+    heal = once(cutOffNode(node));
     onOpened();
     healOnceRemoved(opened);
   };

@@ -102,11 +102,3 @@ export function strengthOf({ randomBits }: Fault): number {
 export function describeDuration({ forMs }: Pick<Fault, "forMs">): string {
   return `for ${showTimeSpan(forMs)}`;
 }
-
-/** Cuts both directions of the links between a node and some others. */
-export function cutLinks({ cluster, address }: VirtualNode, others: readonly { readonly address: number }[]): Undo {
-  const { network } = cluster;
-  return undoAll(
-    ...others.flatMap((other) => [network.cut(address, other.address), network.cut(other.address, address)]),
-  );
-}

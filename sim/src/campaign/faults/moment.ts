@@ -1,8 +1,8 @@
 import type { Fault } from "../../world/facts/fault.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
-import { pauseProcess } from "../../faults/crash.ts";
-import { describeDuration, DO_NOTHING, once, type Undo, cutLinks } from "../../faults/strike.ts";
+import { cutOffNode, cutPower, killNode, pauseProcess } from "../../faults/effects.ts";
+import { describeDuration, DO_NOTHING, once, type Undo } from "../../faults/strike.ts";
 import type { ModelFault } from "./model-fault.ts";
 
 /** How long the fault waits for its moment. */
@@ -12,26 +12,14 @@ const DEFAULT_MOMENT = "opened";
 
 interface Effect {
   readonly words: string;
-  begin(cluster: VirtualCluster, node: VirtualNode, randomBits: number): Undo;
+  begin(node: VirtualNode, randomBits: number, cluster: VirtualCluster): Undo;
 }
 
 const EFFECTS: readonly Effect[] = [
-  {
-    words: "is killed",
-    begin: (_cluster, node) => {
-      node.kill();
-      return () => node.supervisor.start();
-    },
-  },
-  {
-    words: "loses power",
-    begin: (_cluster, node, randomBits) => {
-      node.losePower(randomBits);
-      return () => node.supervisor.start();
-    },
-  },
-  { words: "stops", begin: (cluster, node) => pauseProcess(cluster, node) },
-  { words: "is isolated", begin: (cluster, node) => cutLinks(node, cluster.others(node)) },
+  { words: "is killed", begin: killNode },
+  { words: "loses power", begin: cutPower },
+  { words: "stops", begin: (node, _randomBits, cluster) => pauseProcess(cluster, node) },
+  { words: "is isolated", begin: cutOffNode },
 ];
 
 function effectOf({ randomBits }: Fault): Effect {
@@ -47,7 +35,7 @@ export const atMoment: ModelFault = {
       cluster.time.after([0, 0, 1, 3][(fault.randomBits >>> 4) % 4]!, () => {
         if (isOver) return;
         cluster.coverage.hit("fault at a named moment");
-        end = once(effectOf(fault).begin(cluster, node, fault.randomBits));
+        end = once(effectOf(fault).begin(node, fault.randomBits, cluster));
         cluster.time.after(fault.forMs, end);
       }),
     );

@@ -20,7 +20,8 @@ import type { Habits } from "./habits.ts";
 import type { Kind, Occasion } from "./kinds/kind.ts";
 import { drawDowntimeMs } from "./kinds/lengths.ts";
 import { KINDS } from "./kinds/table.ts";
-import { AFTERMATH_MS, type FaultLedger } from "./ledger.ts";
+import type { AimedHits } from "./aimed-hits.ts";
+import { AFTERMATH_MS, type Load } from "./load.ts";
 import { Sequels } from "./sequels.ts";
 
 /** The cost of a run grows with its load, so no long fault begins once that is extended by this much. */
@@ -31,7 +32,8 @@ const CHOICES = 2520;
 
 export class Aim {
   readonly #plan: RunPlan;
-  readonly #ledger: FaultLedger;
+  readonly #load: Load;
+  readonly #hits: AimedHits;
   readonly #habits: Habits;
   readonly #sequels: Sequels;
   /** By client. */
@@ -40,9 +42,10 @@ export class Aim {
   /** The end of the last long fault. */
   #busyUntilMs = 0;
 
-  constructor(plan: RunPlan, ledger: FaultLedger, habits: Habits) {
+  constructor(plan: RunPlan, load: Load, hits: AimedHits, habits: Habits) {
     this.#plan = plan;
-    this.#ledger = ledger;
+    this.#load = load;
+    this.#hits = hits;
     this.#habits = habits;
     this.#sequels = new Sequels(plan, habits);
   }
@@ -51,7 +54,7 @@ export class Aim {
     this.#endedEarly.add(fault);
     if (!isLong(fault.kind)) return;
     this.#busyUntilMs = nowMs + AFTERMATH_MS;
-    this.#ledger.extendLoad(-Math.floor(savedMs));
+    this.#load.extend(-Math.floor(savedMs));
   }
 
   draw(step: ClientStep, nowMs: number): AimedFault | undefined {
@@ -73,7 +76,7 @@ export class Aim {
     const ms = drawMs(random, this.#occasionOf(kind, step));
     const fault = { client, site, count, kind, ms, choice: random.below(CHOICES) };
     if (isLong(kind)) this.#reserve(ms, nowMs);
-    else if (extendsLoad) this.#ledger.extendLoad(ms);
+    else if (extendsLoad) this.#load.extend(ms);
     if (leavesStaleHolder) this.#sequels.noteLongFault(step, fault, nowMs);
     return fault;
   }
@@ -95,16 +98,16 @@ export class Aim {
   /** Extends the load by `ms`, in which no other long fault begins. */
   #reserve(ms: number, nowMs: number): void {
     this.#busyUntilMs = Math.max(this.#busyUntilMs, nowMs + ms + AFTERMATH_MS);
-    this.#ledger.extendLoad(ms);
+    this.#load.extend(ms);
   }
 
   /** Another client must be free to take over. */
   #mayBeginLongFault(nowMs: number): boolean {
-    return nowMs >= this.#busyUntilMs && this.#ledger.extendedMs <= EXTENDED_MS_MAX;
+    return nowMs >= this.#busyUntilMs && this.#load.extendedMs <= EXTENDED_MS_MAX;
   }
 
   #occasionOf(kind: Kind, step: ClientStep): Occasion {
-    const earlier = this.#ledger.struck.map(({ fault }) => fault).filter((fault) => fault.kind === kind);
+    const earlier = this.#hits.all.map(({ fault }) => fault).filter((fault) => fault.kind === kind);
     return { plan: this.#plan, habits: this.#habits, step, earlier, endedEarly: this.#endedEarly };
   }
 

@@ -3,11 +3,11 @@ import { argument, QuorateError } from "@quorate/base";
 import { isUrgent, SESSION_MACHINE } from "@quorate/machine";
 import { showTimeSpan } from "../../world/facts/show-time-span.ts";
 import type { ScriptedFaults } from "../client-tools.ts";
-import { pauseProcess } from "../../faults/crash.ts";
+import { cutOffNode, killNode, pauseProcess } from "../../faults/effects.ts";
+import type { Cause } from "../../faults/ledger.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import { findCallSite } from "../platform/call-site.ts";
-import type { Cause } from "./ledger.ts";
 import type { Stage } from "./stage.ts";
 import { COUNTED, COUNTED_IF_USED } from "../story/story.ts";
 import type { Invoke } from "../story/watched-calls.ts";
@@ -36,7 +36,7 @@ export class ClientFaults {
 
   pause(ms: number): void {
     const resume = pauseProcess(this.#stage.cluster, this.#client);
-    this.#tell(`is paused for ${showTimeSpan(ms)}${this.#when}`);
+    this.#tell("pause", `is paused for ${showTimeSpan(ms)}${this.#when}`);
     this.#endAfter(ms, () => {
       resume();
       this.#stage.story.add("note", this.#client.name!, "goes on").isNotable = true;
@@ -48,7 +48,7 @@ export class ClientFaults {
     const { cluster, story, waits } = this.#stage;
     const resume = pauseProcess(cluster, this.#client);
     const endMs = cluster.world.nowMs + ms;
-    this.#tell(`is paused${this.#when}`);
+    this.#tell("pause", `is paused${this.#when}`);
     const cancel = waits.wait(steps, place, () => {
       onEarlyEnd(endMs - cluster.world.nowMs);
       end();
@@ -61,14 +61,14 @@ export class ClientFaults {
   }
 
   kill(downMs: number = 1): void {
-    this.#tell(`is killed${this.#when}`);
+    this.#tell("kill", `is killed${this.#when}`);
     this.#client.replace?.(downMs);
   }
 
   /** The client misses changes for `ms`, and then finds them gone from the history. */
   compactBehind(ms: number, how: "pause" | "disconnect"): void {
     const { cluster, history } = this.#stage;
-    this.#tell(`is ${how === "pause" ? "paused" : "cut off"} for ${showTimeSpan(ms)}${this.#when}`);
+    this.#tell("compaction", `is ${how === "pause" ? "paused" : "cut off"} for ${showTimeSpan(ms)}${this.#when}`);
     const undo = how === "pause" ? pauseProcess(cluster, this.#client) : cluster.world.isolate(this.#client);
     // An open connection would deliver the missed changes afterwards.
     if (how === "disconnect") cluster.world.resetConnections(this.#client);
@@ -80,7 +80,7 @@ export class ClientFaults {
   holdBack(node: VirtualNode, ms: number, servesClient: boolean = true): void {
     const { cluster, story } = this.#stage;
     const role = servesClient ? `, which serves ${this.#client.name},` : "";
-    story.add("fault", "", `node ${node.id}${role} lags for ${showTimeSpan(ms)}`);
+    this.#tellOfCluster("lagging-node", `node ${node.id}${role} lags for ${showTimeSpan(ms)}`);
     story.count(COUNTED_IF_USED.lags);
     const held = cluster.world.hold(
       (packet) => packet.kind === "peer" && packet.to === node && node.replica(packet.group)?.state().role !== "leader",
@@ -90,7 +90,7 @@ export class ClientFaults {
 
   /** The rest of the client goes on meanwhile, so the result may be outdated when it arrives. */
   async delayResult(invoke: Invoke, ms: number): Promise<unknown> {
-    this.#tell(`gets the result of its read ${showTimeSpan(ms)} late`);
+    this.#tell("slow-read", `gets the result of its read ${showTimeSpan(ms)} late`);
     const result = await invoke();
     await new Promise<void>((resolve) => this.#client.process.clock.after(ms, resolve));
     return result;
@@ -103,7 +103,7 @@ export class ClientFaults {
       await (run as (tx: unknown) => unknown)(tx);
       throw conflict;
     };
-    this.#tell("has a conflict, so its transaction runs again");
+    this.#tell("conflict", "has a conflict, so its transaction runs again");
     try {
       // An idempotency key may have a result already.
       return await invoke([discarded, ...rest]);
@@ -115,18 +115,18 @@ export class ClientFaults {
   }
 
   offsetClock(ms: number): void {
-    this.#tell(`starts with a clock that is ${showTimeSpan(Math.abs(ms))} ${ms < 0 ? "behind" : "ahead"}`);
+    this.#tell("wall-jump", `starts with a clock that is ${showTimeSpan(Math.abs(ms))} ${ms < 0 ? "behind" : "ahead"}`);
     this.#stage.story.count(COUNTED_IF_USED.clockOffsets);
     this.#client.process.clocks.jumpWallClock(ms);
   }
 
   disconnect(ms: number): void {
-    this.#tell(`is cut off for ${showTimeSpan(ms)}${this.#when}`);
+    this.#tell("isolate", `is cut off for ${showTimeSpan(ms)}${this.#when}`);
     this.#endAfter(ms, this.#stage.cluster.world.isolate(this.#client));
   }
 
   shiftClock(ms: number): void {
-    this.#tell(`gets its clock set ${showTimeSpan(Math.abs(ms))} ${ms < 0 ? "back" : "ahead"}`);
+    this.#tell("wall-jump", `gets its clock set ${showTimeSpan(Math.abs(ms))} ${ms < 0 ? "back" : "ahead"}`);
     this.#stage.story.count(COUNTED.dateJumps);
     this.#client.process.clocks.jumpWallClock(ms);
   }
@@ -153,8 +153,9 @@ export class ClientFaults {
       if (!writes.includes(write)) writes.push(write);
       if (write !== writes[skipped]) return false;
       if (copies.size === 0) {
-        if (this.#cause === "aimed" && this.#stage.ledger.isClosed) return false;
+        if (this.#cause === "aimed" && this.#stage.load.isClosed) return false;
         this.#tell(
+          `lost-${part}`,
           part === "reply" ? "gets no reply to its request, which has arrived" : "loses its request on the way",
         );
         end = this.#endAfter(LOSS_MS_MAX, end);
@@ -173,42 +174,44 @@ export class ClientFaults {
       (packet) => packet.kind === "request" && packet.from === this.#client && packet.frame.kind === "call",
     );
     const end = this.#endAfter(LOSS_MS_MAX, () => held.end());
-    this.#tell("has its writes delayed until after their time limit");
+    this.#tell("lost-request", "has its writes delayed until after their time limit");
     return () => world.time.after(LATE_MS, end);
   }
 
   delayEffects(ms: number): void {
     const { cluster, story } = this.#stage;
-    story.add("fault", "", `effects and jobs from rooms are delivered ${showTimeSpan(ms)} late`);
+    this.#tellOfCluster("late-step", `effects and jobs from rooms are delivered ${showTimeSpan(ms)} late`);
     story.count(COUNTED_IF_USED.lateEffects);
     this.#endAfter(ms, cluster.stepTraps.delay("effects deliver", Infinity, ms));
   }
 
   /** Throws what a busy cluster may answer to any call. */
   refuse(): never {
-    this.#tell("finds the cluster overloaded");
+    this.#tell("overload", "finds the cluster overloaded");
     throw new QuorateError("OVERLOADED", "not-applied", TOO_BUSY);
   }
 
   killNode(node: VirtualNode, ms: number): void {
-    this.#stage.story.add("fault", "", `node ${node.id} is killed, and restarts after ${showTimeSpan(ms)}`);
-    node.kill();
-    this.#endAfter(ms, () => node.supervisor.start());
+    this.#tellOfCluster("kill", `node ${node.id} is killed, and restarts after ${showTimeSpan(ms)}`);
+    this.#endAfter(ms, killNode(node));
   }
 
   /** Clients still reach it. */
   cutOffNode(node: VirtualNode, ms: number): void {
-    const { cluster, story } = this.#stage;
-    story.add("fault", "", `node ${node.id} is cut off from the other nodes for ${showTimeSpan(ms)}`);
-    this.#endAfter(ms, cluster.world.cut(node, cluster.others(node)));
+    this.#tellOfCluster("isolate", `node ${node.id} is cut off from the other nodes for ${showTimeSpan(ms)}`);
+    this.#endAfter(ms, cutOffNode(node));
   }
 
   skipTime(ms: number): void {
-    skipTime(this.#stage, ms);
+    skipTime(this.#stage, ms, this.#cause);
   }
 
-  #tell(what: string): void {
-    this.#stage.story.add("fault", this.#client.name!, what, this.#line);
+  #tell(kind: string, text: string): void {
+    this.#stage.ledger.record({ cause: this.#cause, kind, target: this.#client.name!, text, line: this.#line });
+  }
+
+  #tellOfCluster(kind: string, text: string): void {
+    this.#stage.ledger.record({ cause: this.#cause, kind, target: "", text });
   }
 
   /** Returns the function that ends the fault early. */
@@ -217,8 +220,8 @@ export class ClientFaults {
   }
 }
 
-export function skipTime({ cluster, story, ttls }: Stage, ms: number): void {
-  story.add("fault", "", `${showTimeSpan(ms)} pass at once, on all clocks`);
+export function skipTime({ cluster, ledger, story, ttls }: Stage, ms: number, cause: Cause): void {
+  ledger.record({ cause, kind: "time-jump", target: "", text: `${showTimeSpan(ms)} pass at once, on all clocks` });
   story.count(COUNTED.dateJumps);
   ttls.noteSkip();
   cluster.time.skip(ms);

@@ -96,21 +96,21 @@ export class DueTimes {
 
   #tick(count: number): void {
     const stage = this.#getStage();
-    const { source, ledger, cluster } = stage;
+    const { source, hits, cluster } = stage;
     if (!stage.isLoaded()) return;
     cluster.time.after(TICK_MS, () => this.#tick(count + 1));
     const fault = source.atTick(count, () => this.#drawSkipMs(count));
     if (fault === undefined) return;
-    ledger.noteStruck(fault, KINDS[fault.kind].atClients!);
+    hits.add(fault, KINDS[fault.kind].atClients!);
     this.#skips += 1;
     this.#skippedMs += fault.ms;
     this.#quietUntilMs = cluster.time.nowMs + (this.#calendars.size > 0 ? PATIENCE_MS : GAP_MS);
-    skipTime(stage, fault.ms);
+    skipTime(stage, fault.ms, "aimed");
   }
 
   /** Returns 0 for no skip. */
   #drawSkipMs(count: number): number {
-    const { source, ledger, cluster, plan } = this.#getStage();
+    const { source, load, cluster, plan } = this.#getStage();
     const { nowMs } = cluster.time;
     const hasCalendars = this.#calendars.size > 0;
     // A skip ends all sessions and calls, which hides other bugs. So some seeds have none.
@@ -128,7 +128,7 @@ export class DueTimes {
     const random = new Random(plan.seed, `skip ${count}`);
     const choices = this.#listSkipsMs(random.pick(PERIODS));
     if (choices.length === 0) return 0;
-    ledger.extendLoad(GAP_MS);
+    load.extend(GAP_MS);
     return Math.ceil(random.pick(choices)) + LATE_MS;
   }
 

@@ -43,7 +43,7 @@ export class HostFaults implements HostControls {
     const definition = KINDS[fault.kind].atProcesses!;
     // A replay may stem from before the process was spared.
     if (host.machine.isSpared && !hitsOperation(definition)) return undefined;
-    stage.ledger.noteStruck(fault, definition);
+    stage.hits.add(fault, definition);
     if (hitsOperation(definition)) return fault;
     definition.strike(this.#hitOf(host, fault, when, findLine()), fault);
     return undefined;
@@ -96,7 +96,8 @@ export class HostFaults implements HostControls {
   #hitOf(host: HostTarget, { kind, choice }: AimedFault, when: string, line: string): ProcessHit {
     const { stage, all, roles } = this.#hosts;
     const random = new Random(choice, kind);
-    const tell = (what: string): void => void stage.story.add("fault", host.name, `${what} ${when}`, line);
+    const tell = (what: string): void =>
+      stage.ledger.record({ cause: "aimed", kind, target: host.name, text: `${what} ${when}`, line });
     const faults = new ClientFaults(stage, host.machine, when, line);
     // A replica that still reaches its clients goes on to take their writes, and to serve their reads.
     const sparesClients = roles.replicas.length > 1 && roles.replicas.includes(host.name) && random.fraction() < 0.85;

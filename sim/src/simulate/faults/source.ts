@@ -18,7 +18,7 @@ const LONG_OUTAGE_MS = 1_000;
 const OUTAGES_MS_MAX = 6_000;
 
 export class Drawn implements FaultSource {
-  readonly #ledger: Stage["ledger"];
+  readonly #load: Stage["load"];
   readonly #time: VirtualTime;
   readonly #aim: Aim;
   readonly #hostAim: HostAim;
@@ -27,40 +27,40 @@ export class Drawn implements FaultSource {
   #outagesMs = 0;
 
   constructor(
-    { plan, ledger, habits }: Pick<Stage, "plan" | "ledger" | "habits">,
+    { plan, load, hits, habits }: Pick<Stage, "plan" | "load" | "hits" | "habits">,
     hostAim: HostAim,
     time: VirtualTime,
   ) {
-    this.#ledger = ledger;
+    this.#load = load;
     this.#time = time;
-    this.#aim = new Aim(plan, ledger, habits);
+    this.#aim = new Aim(plan, load, hits, habits);
     this.#hostAim = hostAim;
     this.#maySkip = isAllowed(KINDS["time-jump"].atClients, plan.names);
   }
 
   atClient(step: ClientStep): AimedFault | undefined {
-    return this.#ledger.mayDraw ? this.#aim.draw(step, this.#time.nowMs) : undefined;
+    return this.#load.mayDraw ? this.#aim.draw(step, this.#time.nowMs) : undefined;
   }
 
   atProcess(step: HostStep): AimedFault | undefined {
-    const fault = this.#ledger.mayDraw ? this.#hostAim.draw(step, this.#time.nowMs) : undefined;
+    const fault = this.#load.mayDraw ? this.#hostAim.draw(step, this.#time.nowMs) : undefined;
     if (fault === undefined || hitsOperation(KINDS[fault.kind].atProcesses!)) return fault;
     if (durationMsOf(fault) > LONG_OUTAGE_MS && this.#outagesMs < OUTAGES_MS_MAX) {
       this.#outagesMs += fault.ms;
-      this.#ledger.extendLoad(fault.ms);
+      this.#load.extend(fault.ms);
     }
     return fault;
   }
 
   atTick(count: number, drawSkipMs: () => number): AimedFault | undefined {
-    const ms = this.#maySkip && this.#ledger.mayDraw ? drawSkipMs() : 0;
+    const ms = this.#maySkip && this.#load.mayDraw ? drawSkipMs() : 0;
     return ms === 0 ? undefined : { ...TICK, count, kind: "time-jump", ms, choice: 0 };
   }
 
   noteWait(ms: number): void {
-    if (!this.#ledger.mayDraw) return;
+    if (!this.#load.mayDraw) return;
     this.#waitedMs += ms;
-    if (this.#waitedMs <= WAITED_MS_MAX) this.#ledger.extendLoad(ms);
+    if (this.#waitedMs <= WAITED_MS_MAX) this.#load.extend(ms);
   }
 
   noteEarlyEnd(fault: AimedFault, savedMs: number): void {

@@ -6,7 +6,9 @@ import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { Story } from "../story/story.ts";
 import type { Habits } from "./habits.ts";
-import type { FaultLedger } from "./ledger.ts";
+import type { Ledger } from "../../faults/ledger.ts";
+import type { AimedHits } from "./aimed-hits.ts";
+import type { Load } from "./load.ts";
 import type { ShortHistory } from "./short-history.ts";
 import type { StepWaits } from "./step-waits.ts";
 import type { Ttls } from "./ttls.ts";
@@ -17,7 +19,9 @@ export interface Stage {
   readonly story: Story;
   readonly plan: RunPlan;
   readonly source: FaultSource;
-  readonly ledger: FaultLedger;
+  readonly ledger: Ledger;
+  readonly load: Load;
+  readonly hits: AimedHits;
   readonly habits: Habits;
   readonly waits: StepWaits;
   readonly history: ShortHistory;
@@ -29,7 +33,7 @@ export interface Stage {
   isLoaded(): boolean;
 }
 
-/** The caller tells the ledger once a fault has hit something. */
+/** The caller adds a fault to `Stage.hits` once it has hit something. */
 export interface FaultSource {
   atClient(step: ClientStep): AimedFault | undefined;
   atProcess(step: HostStep): AimedFault | undefined;

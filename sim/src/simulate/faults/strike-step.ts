@@ -22,7 +22,7 @@ interface Target {
 }
 
 export function strikeAt(stage: Stage, target: Target, step: ClientStep): CallFault | undefined {
-  const { source, ledger, waits } = stage;
+  const { source, load, hits, waits } = stage;
   const { machine, node, when, line } = target;
   if (!machine.process.isRunning || machine.isSpared) return undefined;
   const faults = new ClientFaults(stage, machine, when, line);
@@ -30,10 +30,10 @@ export function strikeAt(stage: Stage, target: Target, step: ClientStep): CallFa
     faults.pause(step.begins === "write" ? GIVE_WAY_TO_WRITE_MS : GIVE_WAY_MS);
     return undefined;
   }
-  const fault = ledger.isClosed ? undefined : source.atClient(step);
+  const fault = load.isClosed ? undefined : source.atClient(step);
   if (fault === undefined) return undefined;
   const definition = KINDS[fault.kind].atClients!;
-  const noteStruck = (): void => ledger.noteStruck(fault, definition);
+  const noteStruck = (): void => hits.add(fault, definition);
   if (!definition.mayMiss) noteStruck();
   return definition.strike({ stage, step, faults, node, noteStruck }, fault) ?? undefined;
 }

@@ -153,12 +153,12 @@ export class Host {
     story.traffic?.sent(message);
     const definition = fault && KINDS[fault.kind].atProcesses;
     // A pause may have held the message back until the recovery.
-    if (definition?.family !== "message" || stage.ledger.isClosed) return deliver();
+    if (definition?.family !== "message" || stage.load.isClosed) return deliver();
     const hit: MessageHit = {
       text: `${story.show(message.value)} to ${message.to}`,
       tell: (counted, what) => {
         story.count(counted);
-        story.add("fault", this.name, what);
+        this.#record(fault!, what);
       },
       drop: () => time.at(arrivalMs, () => receiver.#arrive(message, true)),
       deliver,
@@ -267,13 +267,17 @@ export class Host {
     return this.#syncMsOf(step, fault, () => showPath(path));
   }
 
+  #record({ kind }: AimedFault, text: string): void {
+    this.#hosts.stage.ledger.record({ cause: "aimed", kind, target: this.name, text });
+  }
+
   /** Returns the duration of a sync, which the fault of its step may extend. */
   #syncMsOf(step: HostStep, fault: AimedFault | undefined, describe: () => string): number {
     const { stage, aim } = this.#hosts;
     let ms = aim.latencyMs(step, stage.isLoaded());
     const definition = fault && KINDS[fault.kind].atProcesses;
     if (definition?.family === "write") {
-      const tell = (what: string): void => void stage.story.add("fault", this.name, what);
+      const tell = (what: string): void => this.#record(fault!, what);
       const delay = (moreMs: number): void => {
         ms += moreMs;
         stage.ledger.keepActive(ms);

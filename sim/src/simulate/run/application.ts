@@ -13,7 +13,8 @@ import type { FaultedRun } from "../../faults/faulted-run.ts";
 import { findDatabases } from "../databases/database.ts";
 import { Habits } from "../faults/habits.ts";
 import { HostAim } from "../faults/host-aim.ts";
-import { AFTERMATH_MS, FaultLedger } from "../faults/ledger.ts";
+import { AimedHits } from "../faults/aimed-hits.ts";
+import { AFTERMATH_MS, Load } from "../faults/load.ts";
 import { drawMix, type Mix } from "../faults/mix.ts";
 import { Roles } from "../faults/roles.ts";
 import { Drawn, Replayed } from "../faults/source.ts";
@@ -40,7 +41,8 @@ export class Application {
   readonly lives: Lives;
   readonly leaks: Leaks;
   readonly ttls: Ttls;
-  readonly ledger: FaultLedger;
+  readonly load: Load;
+  readonly hits: AimedHits;
   lastInvariant = -1;
   hasUnfinishedEntry = false;
   readonly #topLevelMs: number;
@@ -55,15 +57,17 @@ export class Application {
     plan: RunPlan,
     mix: Mix = drawMix(plan.seed, plan.names),
   ) {
-    const { world } = run;
+    const { world, ledger } = run;
     this.#run = run;
     this.#topLevelMs = replay.awaitsEntries === true ? TOP_LEVEL_MS.patient : TOP_LEVEL_MS.usual;
     this.#options = options;
-    const ledger = new FaultLedger(plan, world.time);
+    const load = new Load(plan, world.time);
+    const hits = new AimedHits(plan, load);
     const habits = new Habits(plan.lifetimeMs);
     const hostAim = new HostAim(plan.seed, mix, new Roles(options.processes ?? {}));
-    this.ledger = ledger;
-    this.story = new Story(world);
+    this.load = load;
+    this.hits = hits;
+    this.story = new Story(world, ledger);
     this.draws = new Draws(replay.draws);
     const dueTimes = new DueTimes(() => this.#stage);
     this.nodes = new Nodes(run, options, plan, this.story, (id, dateMs) => dueTimes.noteDate(id, dateMs));
@@ -73,9 +77,13 @@ export class Application {
       run,
       plan,
       ledger,
+      load,
+      hits,
       habits,
       source:
-        plan.replayed === null ? new Drawn({ plan, ledger, habits }, hostAim, world.time) : new Replayed(plan.replayed),
+        plan.replayed === null
+          ? new Drawn({ plan, load, hits, habits }, hostAim, world.time)
+          : new Replayed(plan.replayed),
       cluster: this.nodes.cluster,
       story: this.story,
       draws: this.draws,
@@ -89,7 +97,7 @@ export class Application {
       nextNodes: new Map(),
       waits: new StepWaits(),
       history: new ShortHistory(this.nodes.cluster, this.story, plan.hasShortHistory),
-      isLoaded: () => world.nowMs < ledger.loadEndMs,
+      isLoaded: () => world.nowMs < load.endMs,
     };
     this.lives = new Lives(this.#stage, options, hostAim);
   }
@@ -99,12 +107,12 @@ export class Application {
     const first = await this.nodes.start(() => new UserClient(this.#stage, "begin", 0, null));
     this.lives.startDatabases();
     await first.perform((...values) => begin?.(...values));
-    await this.#load();
+    await this.#runLoad();
     await this.nodes.upgrade?.awaitActivation(this.nodes.cluster);
     await this.#run.world.sleep(1000 * settleSeconds);
     await this.nodes.awaitEffects();
     this.nodes.judgeReplicas();
-    this.ledger.assertCalm();
+    this.#run.ledger.assertCalm();
     for (const invariant of invariants) {
       this.lastInvariant += 1;
       const judge = new UserClient(this.#stage, `invariant ${this.lastInvariant + 1}`, 0, null);
@@ -116,12 +124,12 @@ export class Application {
   }
 
   /** Runs the clients and processes under faults, and waits until both have ended. */
-  async #load(): Promise<void> {
+  async #runLoad(): Promise<void> {
     const { processes } = this.#options;
     const { seconds, loadMs } = this.#stage.plan;
-    const { world } = this.#run;
-    const { lives, nodes, ledger } = this;
-    ledger.beginLoad();
+    const { world, ledger } = this.#run;
+    const { lives, nodes, load } = this;
+    load.begin();
     lives.start();
     this.#stage.dueTimes.start();
     this.#announceEnd();
@@ -132,7 +140,7 @@ export class Application {
     const endlessAtMs = world.nowMs + this.#topLevelMs;
     await eventually(world, "K1", () => lives.findStuck(world.nowMs < endlessAtMs ? Infinity : TOP_LEVEL_MS.usual));
     this.hasUnfinishedEntry = lives.running.size > 0;
-    ledger.close();
+    load.close();
     await world.until(() => !ledger.hasActiveFaults);
     await nodes.awaitRecovery();
   }
@@ -140,7 +148,7 @@ export class Application {
   /** Long faults move the end of the load while this waits for it, but never to less than `AFTERMATH_MS` from now. */
   #announceEnd(): void {
     const { time } = this.#run.world;
-    const nextMs = Math.min(this.ledger.loadEndMs, time.nowMs + AFTERMATH_MS);
+    const nextMs = Math.min(this.load.endMs, time.nowMs + AFTERMATH_MS);
     if (this.#stage.isLoaded()) time.at(nextMs, () => this.#announceEnd());
     else for (const life of this.lives.all) life.endLoad();
   }

@@ -49,8 +49,6 @@ function withDueDates(app: AppCode, onDueDate: DueDateListener): AppCode {
 
 /** Deploys the releases of an application in one run. Its modules run as they are: a release's number is its code. */
 export class Deploys {
-  /** One line for each deploy after the first. */
-  readonly lines: string[] = [];
   readonly machines: readonly MachineDefinition<Shape>[];
   readonly #run: FaultedRun;
   readonly #apps: readonly AppCode[];
@@ -70,7 +68,12 @@ export class Deploys {
     const [beganMs, shareMs] = [world.nowMs, ms / (this.#apps.length - 1)];
     for (let release = 1; release < this.#apps.length; release++) {
       await world.sleep(Math.max(0, beganMs + (release - 1 + random.fraction()) * shareMs - world.nowMs));
-      this.lines.push(`${(world.nowMs / 1000).toFixed(3)} s: deploy of deploys[${release - 1}]`);
+      this.#run.ledger.record({
+        cause: "scheduled",
+        kind: "deploy",
+        target: "",
+        text: `deploy of deploys[${release - 1}]`,
+      });
       await this.deploy(cluster, release);
     }
   }

@@ -5,8 +5,6 @@ import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 
 /** Moves the nodes of one run to the machines of the next release. */
 export class RollingUpgrade {
-  /** One line for each node that was upgraded. */
-  readonly lines: string[] = [];
   readonly #run: FaultedRun;
   readonly #next: readonly MachineDefinition<Shape>[];
   readonly #upgraded = new Set<number>();
@@ -23,7 +21,7 @@ export class RollingUpgrade {
 
   /** Restarts the nodes in random order, each in its own share of `ms`. Other faults may strike meanwhile. */
   async roll({ nodes }: VirtualCluster, ms: number): Promise<void> {
-    const { world } = this.#run;
+    const { world, ledger } = this.#run;
     const random = this.#run.random("upgrade");
     const waiting = [...nodes];
     const shareMs = ms / nodes.length;
@@ -32,7 +30,7 @@ export class RollingUpgrade {
       const afterMs = random.below(shareMs);
       await world.sleep(afterMs);
       this.#upgraded.add(node.id);
-      this.lines.push(`${(world.nowMs / 1000).toFixed(3)} s: upgrade of ${node.endpoint}`);
+      ledger.record({ cause: "scheduled", kind: "upgrade", target: "", text: `upgrade of ${node.endpoint}` });
       // A fault that keeps the node down starts it when it ends.
       if (node.isUp) {
         node.kill();

@@ -13,7 +13,7 @@ import type { AimedFault, AnyOptions, ApplicationFault, ApplicationRun } from ".
 import { withVirtualPlatform } from "../platform/platform.ts";
 import { SHORT_HISTORY_LIMITS } from "../faults/short-history.ts";
 import type { StoryRecorder } from "./story-recorder.ts";
-import type { Story, StoryEvent } from "../story/story.ts";
+import type { Story } from "../story/story.ts";
 
 export interface RunOutcome extends Omit<RunResult, "calls"> {
   /** Repeats this run, and lists exactly the faults that have struck. */
@@ -87,11 +87,8 @@ export async function runApplication(
     warnings,
   );
   if (application.lives.databaseError !== null) throw application.lives.databaseError;
-  const { story, draws, lastInvariant, ledger } = application;
-  const { counts, sentCalls, sentRequests, exchanges, tally } = story;
-  const { upgrade, deploys } = application.nodes;
-  const lines = [...result.faultLines!.values(), ...(upgrade?.lines ?? []), ...(deploys?.lines ?? [])];
-  const events = [...lines.map(eventOfFaultLine), ...story.events].sort((one, other) => one.atMs - other.atMs);
+  const { story, draws, lastInvariant, load, hits } = application;
+  const { events, counts, sentCalls, sentRequests, exchanges, tally } = story;
   const struckKinds = [...result.faultLines!.keys()].map((index) => schedule[index]!.kind);
   const scheduledNames = plan.names.filter((name) => struckKinds.some((kind) => kind === NAMES[name].scheduledAs));
   return {
@@ -99,12 +96,12 @@ export async function runApplication(
     replay: {
       ...replay,
       faults: [...result.faultLines!.keys()].map((index) => numbers[index]!),
-      aimed: ledger.struck.map(({ fault }) => fault),
-      loadMs: ledger.loadMs,
+      aimed: hits.all.map(({ fault }) => fault),
+      loadMs: load.lengthMs,
     },
     story: { events, counts, sentCalls, sentRequests, exchanges, tally },
-    aimedAtMs: ledger.struck.map(({ atMs }) => atMs),
-    struckNames: new Set([...scheduledNames, ...ledger.struck.flatMap(({ names }) => names)]),
+    aimedAtMs: hits.all.map(({ atMs }) => atMs),
+    struckNames: new Set([...scheduledNames, ...hits.all.flatMap(({ names }) => names)]),
     draws: draws.all,
     warnings: [...application.leaks.warnings, ...warnings],
     fileWarning,
@@ -113,16 +110,5 @@ export async function runApplication(
     schedule,
     lastInvariant,
     hasUnfinishedEntry: application.hasUnfinishedEntry,
-  };
-}
-
-/** Such a line begins with its time in seconds. */
-function eventOfFaultLine(line: string): StoryEvent {
-  return {
-    kind: "fault",
-    atMs: 1000 * Number.parseFloat(line),
-    who: "",
-    what: line.slice(line.indexOf(": ") + 2),
-    line: "",
   };
 }

@@ -12,7 +12,7 @@
  * It repeats steps 2 to 4 until nothing changes, or its CPU time is used up.
  */
 import { durationMsOf } from "../faults/kinds/table.ts";
-import { AFTERMATH_MS } from "../faults/ledger.ts";
+import { AFTERMATH_MS } from "../faults/load.ts";
 import { LEFT_OUT } from "../clients/call-steps.ts";
 import type { AimedFault, AnyOptions, ApplicationRun } from "../options.ts";
 import type { RunOutcome } from "../run/run.ts";

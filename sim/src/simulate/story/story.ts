@@ -1,4 +1,5 @@
 /** What has happened in one run, in the user's terms. */
+import type { Ledger } from "../../faults/ledger.ts";
 import { showTimeSpan } from "../../world/facts/show-time-span.ts";
 import type { VirtualWorld } from "../../world/virtual-world.ts";
 import { CallTally } from "./call-tally.ts";
@@ -107,8 +108,9 @@ export class Story {
   readonly #world: VirtualWorld;
   readonly #rounds = new Map<string, number>();
 
-  constructor(world: VirtualWorld) {
+  constructor(world: VirtualWorld, ledger: Ledger) {
     this.#world = world;
+    ledger.onRecord = ({ target, text, line = "" }) => void this.#add("fault", target, text, line);
   }
 
   get nowMs(): number {
@@ -123,8 +125,13 @@ export class Story {
     return showResult(value, this.clues);
   }
 
+  /** Faults come from the ledger. */
+  add(kind: Exclude<StoryEvent["kind"], "fault">, who: string, what: string, line: string = ""): StoryEvent {
+    return this.#add(kind, who, what, line);
+  }
+
   /** Clients go on for a moment after a violation. That is no part of the story. */
-  add(kind: StoryEvent["kind"], who: string, what: string, line: string = ""): StoryEvent {
+  #add(kind: StoryEvent["kind"], who: string, what: string, line: string): StoryEvent {
     const event = { kind, atMs: this.#world.nowMs, who, what, line, round: this.#rounds.get(who) ?? 0 };
     if (this.#world.violation !== null) return event;
     this.events.push(event);

@@ -166,8 +166,8 @@ export class TcpConnection {
         if (!links.unpowered.has(half.station.name)) this.#transmit(side, segment);
       } else if (owner.process.isAlive) {
         const definition = fault && KINDS[fault.kind].atProcesses;
-        if (definition?.family !== "connection" || stage.ledger.isClosed) this.#transmit(side, segment);
-        else definition.strike(this.#hitOf(side, segment), fault!);
+        if (definition?.family !== "connection" || stage.load.isClosed) this.#transmit(side, segment);
+        else definition.strike(this.#hitOf(side, segment, fault!), fault!);
       }
     });
   }
@@ -182,7 +182,7 @@ export class TcpConnection {
     if (extraMs > 0) stage.ledger.keepActive(arrivalMs - stage.cluster.time.nowMs);
   }
 
-  #hitOf(side: Side, segment: Segment): ConnectionHit {
+  #hitOf(side: Side, segment: Segment, { kind }: AimedFault): ConnectionHit {
     const { story, ledger, cluster } = this.#hosts.stage;
     const isData = segment.type === "data";
     return {
@@ -191,7 +191,7 @@ export class TcpConnection {
       size: isData ? segment.bytes.length : 0,
       tell: (counted, what) => {
         story.count(counted);
-        story.add("fault", this.#shown[side], what);
+        ledger.record({ cause: "aimed", kind, target: this.#shown[side], text: what });
       },
       deliver: (extraMs, start, end) =>
         this.#transmit(side, isData ? { ...segment, bytes: segment.bytes.subarray(start, end) } : segment, extraMs),

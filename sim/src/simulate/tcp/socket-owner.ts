@@ -110,7 +110,7 @@ export class SocketOwner {
     const findLine = (): string => (stage.story.traffic === null ? "" : findDistantCallSite().line);
     if (host !== undefined) return faults.strikeAt(host, step, when, findLine);
     const fault = stage.source.atProcess(step);
-    if (fault !== undefined) stage.ledger.noteStruck(fault, KINDS[fault.kind].atProcesses!);
+    if (fault !== undefined) stage.hits.add(fault, KINDS[fault.kind].atProcesses!);
     return fault;
   }
 }
