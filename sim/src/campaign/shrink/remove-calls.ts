@@ -1,3 +1,4 @@
+import { reduceList } from "../../search/delta-debugging.ts";
 import { type Attempts, clientOf } from "./attempts.ts";
 
 /**
@@ -15,15 +16,7 @@ export async function removeCalls(attempts: Attempts): Promise<void> {
   for (const client of new Set(calls().map(clientOf))) {
     if (!isOver()) await attempts.omit(calls().filter((call) => clientOf(call) === client));
   }
-  let size = Math.ceil(calls().length / 2);
-  while (size >= 1) {
-    // Number of calls at the end of the list that were tried and must stay.
-    let keptCalls = 0;
-    while (keptCalls < calls().length && !isOver()) {
-      const end = calls().length - keptCalls;
-      if (!(await attempts.omit(calls().slice(Math.max(0, end - size), end)))) keptCalls += size;
-    }
-    if (size === 1) return;
-    size = Math.ceil(size / 2);
-  }
+  const tryWithout = (from: number, count: number): Promise<boolean> =>
+    attempts.omit(calls().slice(from, from + count));
+  await reduceList({ list: calls, tryWithout, isOver, firstSize: Math.ceil(calls().length / 2) });
 }

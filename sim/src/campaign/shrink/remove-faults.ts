@@ -1,5 +1,6 @@
 import type { Fault } from "../../world/facts/fault.ts";
 import { keepFaults } from "../../faults/schedule.ts";
+import { reduceList } from "../../search/delta-debugging.ts";
 import type { Attempts } from "./attempts.ts";
 
 /**
@@ -26,27 +27,16 @@ export async function reducePlan(attempts: Attempts): Promise<void> {
   }
 }
 
-/**
- * Removes faults that the failure does not need. It first tries to remove all faults at once, then
- * half of the schedule at a time, then a quarter, and so on down to pairs. This is delta debugging
- * (A. Zeller, R. Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, 2002).
- */
-export async function removeFaults(attempts: Attempts, order: "last to first" | "first to last"): Promise<void> {
-  let size = attempts.best.schedule.length;
-  while (size >= 2 && !attempts.isOver) {
-    // Number of faults that were tried and must stay. If `order` is "first to last", they are the
-    // first faults of the schedule. Otherwise they are the last ones.
-    let keptFaults = 0;
-    while (keptFaults < attempts.best.schedule.length && !attempts.isOver) {
-      const { schedule } = attempts.best;
-      const count = Math.min(size, schedule.length - keptFaults);
-      const from = order === "first to last" ? keptFaults : schedule.length - keptFaults - count;
-      if (!(await attempts.try({ ...attempts.best, schedule: withoutFaults(schedule, from, count) })))
-        keptFaults += count;
-    }
-    if (size === 2) return;
-    size = Math.min(Math.ceil(size / 2), attempts.best.schedule.length);
-  }
+/** Removes groups of faults that the failure does not need, down to pairs. `makeOneMinimal` tries the single ones. */
+export function removeFaults(attempts: Attempts, order: "last to first" | "first to last"): Promise<void> {
+  return reduceList({
+    list: () => attempts.best.schedule,
+    tryWithout: (from, count) =>
+      attempts.try({ ...attempts.best, schedule: withoutFaults(attempts.best.schedule, from, count) }),
+    isOver: () => attempts.isOver,
+    lastSize: 2,
+    order,
+  });
 }
 
 /** Returns the schedule without some faults. The others strike at the same times as before. */

@@ -11,6 +11,7 @@
  *
  * It repeats steps 2 to 4 until nothing changes, or its CPU time is used up.
  */
+import { reduceList } from "../../search/delta-debugging.ts";
 import { durationMsOf } from "../faults/kinds/table.ts";
 import { AFTERMATH_MS } from "../faults/load.ts";
 import { LEFT_OUT } from "../clients/call-steps.ts";
@@ -118,12 +119,10 @@ export class Shrinker {
     }
   }
 
-  async #reduce<T>(list: () => readonly T[], change: (kept: readonly T[]) => Partial<ApplicationRun>): Promise<void> {
-    for (let size = list().length; size > 0; size = size === 1 ? 0 : Math.ceil(Math.min(size, list().length) / 2)) {
-      // From the end, because later calls depend on earlier ones.
-      for (let end = list().length; end > 0 && this.#hasTime; end = Math.min(end - size, list().length))
-        await this.#adopt(change(list().filter((_, index) => index < end - size || index >= end)));
-    }
+  #reduce<T>(list: () => readonly T[], change: (kept: readonly T[]) => Partial<ApplicationRun>): Promise<void> {
+    const tryWithout = (from: number, count: number): Promise<boolean> =>
+      this.#adopt(change(list().toSpliced(from, count)));
+    return reduceList({ list, tryWithout, isOver: () => !this.#hasTime });
   }
 
   async #shortenLoad(): Promise<void> {
