@@ -8,6 +8,7 @@
  * This file replaces `Date` and `structuredClone` for the time of a call or a batch, so it also works on top of fake timers. Libraries
  * store the other functions, so the server and the simulator wrap those for good, and call `findGuardedClock` and `noteRandomness`.
  */
+import { createTemporalClock, TEMPORAL_CLOCKS } from "./derived-clocks.ts";
 import { type EntryTime, guards, noteMistake } from "./guards.ts";
 import { ignoreRejectionsIn } from "./value/stray-promises.ts";
 import { withoutViews } from "./value/views.ts";
@@ -21,7 +22,6 @@ const MISTAKE = /* @__PURE__ */ Symbol.for("quorate.mistake");
 const platform = globalThis as unknown as {
   Date: DateConstructor;
   structuredClone: ((value: unknown, options?: unknown) => unknown) | undefined;
-  Temporal: { Instant: { fromEpochMilliseconds(ms: number): unknown } };
 };
 
 /** The `Date` that the last call has found. */
@@ -105,7 +105,9 @@ export function noteRandomness(source: string): void {
 
 /** Returns what replaces the function `name` of the platform within a guarded call; undefined for a random source. */
 export function findGuardedClock(name: string): PlatformSource | undefined {
-  return CLOCKS[name];
+  if (name in CLOCKS) return CLOCKS[name];
+  const temporal = TEMPORAL_CLOCKS.find((each) => name === `Temporal.Now.${each}`);
+  return temporal && createTemporalClock(temporal, () => readTime().dateMs);
 }
 
 const CLOCKS: Readonly<Record<string, PlatformSource>> = {
@@ -118,7 +120,6 @@ const CLOCKS: Readonly<Record<string, PlatformSource>> = {
     const whole = Math.floor(micros / 1e6);
     return [whole, (micros - whole * 1e6) * 1_000];
   },
-  "Temporal.Now.instant": () => platform.Temporal.Instant.fromEpochMilliseconds(readTime().dateMs),
 };
 
 function readTime(): EntryTime {

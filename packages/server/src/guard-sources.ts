@@ -4,7 +4,7 @@
  */
 import nodeCrypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
-import { findGuardedClock, guards, noteRandomness } from "@quorate/base";
+import { findGuardedClock, guards, noteRandomness, replaceClockOfIntl, TEMPORAL_CLOCKS } from "@quorate/base";
 
 type Source = (this: unknown, ...values: unknown[]) => unknown;
 
@@ -31,19 +31,11 @@ const POOL_BYTES_MIN = 128;
 const POOL_BYTES_MAX = 128 << 10;
 const FILLS = ["crypto.getRandomValues", "crypto.randomFillSync"];
 
-interface ZonedTime {
-  toPlainDate(): unknown;
-  toPlainTime(): unknown;
-  toPlainDateTime(): unknown;
-}
-interface TemporalNow {
-  instant(): { toZonedDateTimeISO(zone: unknown): ZonedTime };
-  timeZoneId(): string;
-}
+let hasGuardedIntl = false;
 
 /** Call it before the modules of the application are loaded, and again if a test may have replaced a wrapper. */
 export function guardSources(): void {
-  const temporalNow = (globalThis as { Temporal?: { Now: TemporalNow } }).Temporal?.Now;
+  const temporalNow = (globalThis as { Temporal?: { Now: object } }).Temporal?.Now;
   const wrapped = [
     wrap(Date, "Date", "now"),
     wrap(performance, "performance", "now"),
@@ -55,24 +47,15 @@ export function guardSources(): void {
     wrap(globalThis.crypto, "crypto", "getRandomValues"),
     wrap(globalThis.crypto, "crypto", "randomUUID"),
     ...RANDOM_FUNCTIONS.map((key) => wrap(nodeCrypto, "crypto", key)),
-    ...(temporalNow === undefined ? [] : wrapTemporal(temporalNow)),
+    ...TEMPORAL_CLOCKS.map((key) => wrap(temporalNow, "Temporal.Now", key)),
   ];
   if (wrapped.includes(true)) syncBuiltinESMExports();
-}
-
-function wrapTemporal(now: TemporalNow): boolean[] {
-  const zoned = (zone: unknown = now.timeZoneId()): ZonedTime => now.instant().toZonedDateTimeISO(zone);
-  return [
-    wrap(now, "Temporal.Now", "instant"),
-    wrap(now, "Temporal.Now", "zonedDateTimeISO", zoned),
-    wrap(now, "Temporal.Now", "plainDateISO", (zone) => zoned(zone).toPlainDate()),
-    wrap(now, "Temporal.Now", "plainTimeISO", (zone) => zoned(zone).toPlainTime()),
-    wrap(now, "Temporal.Now", "plainDateTimeISO", (zone) => zoned(zone).toPlainDateTime()),
-  ];
+  if (!hasGuardedIntl) replaceClockOfIntl(() => (guards.time === null ? undefined : Date.now()));
+  hasGuardedIntl = true;
 }
 
 /** Returns whether it has replaced the function. */
-function wrap(object: object | undefined, objectName: string, key: string, standIn?: Source): boolean {
+function wrap(object: object | undefined, objectName: string, key: string): boolean {
   let owner = object ?? null;
   while (owner !== null && !Object.hasOwn(owner, key)) owner = Object.getPrototypeOf(owner) as object | null;
   const found: unknown = owner === null ? undefined : Object.getOwnPropertyDescriptor(owner, key)!.value;
@@ -82,7 +65,7 @@ function wrap(object: object | undefined, objectName: string, key: string, stand
   // Jest gives each test file new globals, but the same node:crypto. A chain of wrappers would keep them all in memory.
   const original = earlier?.original ?? (found as Source);
   const name = `${objectName}.${key}`;
-  const clock = standIn ?? (findGuardedClock(name) as Source | undefined);
+  const clock = findGuardedClock(name) as Source | undefined;
   const wrapper = clock === undefined ? guardRandom(original, name) : guardClock(original, clock);
   // It inherits the members of a mock, and `hrtime.bigint`.
   Object.defineProperties(Object.setPrototypeOf(wrapper, original), {

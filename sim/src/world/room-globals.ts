@@ -1,11 +1,13 @@
 /** The globals that deployed code sees in a runner (deploy rule 22), with seeded random numbers. */
 import { ambient, requireDate } from "@quorate/app";
+import { createTemporalClock, TEMPORAL_CLOCKS } from "@quorate/base";
 import { toOwnRealm } from "./own-realm.ts";
 import { seededCrypto } from "./seeded-crypto.ts";
 
 type Target = Record<string, unknown>;
 
 const globals = globalThis as unknown as Target & Record<"crypto" | "performance", Target>;
+const temporalNow = (globals["Temporal"] as { readonly Now: Target } | undefined)?.Now;
 const RealDate = globals["Date"] as DateConstructor;
 const clone = globals["structuredClone"] as (value: unknown) => unknown;
 
@@ -27,6 +29,9 @@ export function withRoomGlobals<T>(dateMs: number | null, random: () => number, 
     [globals.performance, "now", now],
     [globals.crypto, "getRandomValues", getRandomValues],
     [globals.crypto, "randomUUID", randomUUID],
+    ...(temporalNow === undefined
+      ? []
+      : TEMPORAL_CLOCKS.map((name) => [temporalNow, name, createTemporalClock(name, now)] as const)),
   ];
   const before = replacements.map(([target, name]) => target[name]);
   for (const [target, name, value] of replacements) target[name] = value;

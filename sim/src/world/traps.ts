@@ -1,4 +1,4 @@
-import { findGuardedClock, guards, noteRandomness } from "@quorate/base";
+import { findGuardedClock, guards, noteRandomness, TEMPORAL_CLOCKS } from "@quorate/base";
 
 type Target = Record<string, unknown>;
 
@@ -53,12 +53,13 @@ export const NAMES_OF_RANDOM_BYTES: readonly string[] = ["randomBytes", "pseudoR
 
 /** Returns the forbidden functions. Those that this platform lacks have no target. */
 function listForbidden(): readonly Forbidden[] {
-  const { Math, Date, performance, crypto, process, AbortSignal } = globals;
+  const { Math, Date, performance, crypto, process, AbortSignal, Temporal } = globals;
   const timersPromises = findBuiltinModule("node:timers/promises");
   return [
     { target: globals, object: "", names: TIMER_FUNCTIONS },
     { target: globals, object: "", names: ["fetch"] },
     { target: Date, object: "Date", names: ["now"] },
+    { target: Temporal?.["Now"] as Target | undefined, object: "Temporal.Now", names: TEMPORAL_CLOCKS },
     { target: Math, object: "Math", names: ["random"] },
     { target: performance, object: "performance", names: ["now", "mark"] },
     { target: crypto, object: "crypto", names: RANDOM_FUNCTIONS },

@@ -124,6 +124,21 @@ for (const [kind, setup] of KINDS) {
     one.pass(2_000);
     assert.deepEqual(one.call(null), [Array(4).fill(DATE_MS), Array(4).fill(0), true]);
   });
+
+  test(`${kind}: Temporal and Intl show the date of the entry, and the real one outside of it`, () => {
+    const formatter = new Intl.DateTimeFormat("en", { year: "numeric", timeZone: "UTC" });
+    const { format } = formatter;
+    const { Now } = Temporal;
+    const readYears = () => [
+      Now.instant().toZonedDateTimeISO("UTC").year,
+      ...[Now.zonedDateTimeISO("UTC"), Now.plainDateISO("UTC"), Now.plainDateTimeISO("UTC")].map(({ year }) => year),
+      ...[format(), formatter.formatToParts()[0].value].map(Number),
+    ];
+    const apply = (state) => [state, [readYears(), Now.plainTimeISO("Asia/Tokyo").hour]];
+    const one = withDates(new OneReducer(reducerOf({ apply }), setup), () => Date.UTC(2001, 5, 1, 3));
+    assert.deepEqual(one.call(null), [Array(6).fill(2001), 12]);
+    assert.deepEqual(readYears(), Array(6).fill(new Date().getUTCFullYear()));
+  });
 }
 
 test("only a room may be deleted by the pair of undefined and a result", () => {

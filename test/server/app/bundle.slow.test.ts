@@ -65,6 +65,11 @@ for (const { what, source, others, message } of [
     message: /does not load: .*cannot use the clock.* \(app\.ts:2\)/,
   },
   {
+    what: "the clock of Temporal in its state",
+    source: sourceOf(["1"], "state: () => ({ year: Temporal.Now.plainDateISO().year })"),
+    message: /does not load: .*cannot use the clock.* \(app\.ts:2\)/,
+  },
+  {
     what: "the clock in a constant of its state",
     source: sourceOf(["1"], "state: { year: YEAR }", "const YEAR = new Date().getFullYear();"),
     message: /does not load: .*new room "r" depends on the clock/,

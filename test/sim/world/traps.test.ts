@@ -13,6 +13,8 @@ const ASKED: readonly (readonly [name: string, ask: () => unknown])[] = [
   ["Date.now", () => Date.now()],
   ["Date", () => new Date()],
   ["Date", () => Date()],
+  ["Temporal.Now.instant", () => Temporal.Now.instant()],
+  ["Temporal.Now.plainDateISO", () => Temporal.Now.plainDateISO()],
   ["Math.random", () => Math.random()],
   ["setTimeout", () => setTimeout(() => undefined, 1)],
   ["setImmediate", () => setImmediate(() => undefined)],

@@ -10,7 +10,7 @@
  * The simulator has process-wide settings, so the runs of concurrent simulations take turns.
  */
 import { syncBuiltinESMExports } from "node:module";
-import { QuorateError } from "@quorate/base";
+import { createTemporalClock, QuorateError, replaceClockOfIntl, TEMPORAL_CLOCKS } from "@quorate/base";
 import { registerSimulator, type Simulation } from "@quorate/server/portable";
 import { keepTraps, type PlatformFunction, setTraps } from "../../world/traps.ts";
 import { RunFiles } from "../files/run-files.ts";
@@ -61,6 +61,7 @@ let hasLastingGuards = false;
 export function preparePlatform(): void {
   keepTraps(findLeftoverStandIn);
   applyPatches([promisedLookupPatch, tlsConnectPatch]);
+  replaceClockOfIntl(() => findContext() && Date.now());
   listFilePatches();
   syncBuiltinESMExports();
 }
@@ -183,6 +184,9 @@ function virtualClocks(clock: VirtualPlatform["clock"]): Record<string, Platform
   };
   const nanoseconds = (): number => Math.floor(read(clock.nowMs()) * 1e6);
   return {
+    ...Object.fromEntries(
+      TEMPORAL_CLOCKS.map((name) => [`Temporal.Now.${name}`, createTemporalClock(name, () => read(clock.wallMs()))]),
+    ),
     Date: () => String(new Date()),
     "Date.now": () => Math.floor(read(clock.wallMs())),
     "performance.now": () => read(clock.nowMs()),

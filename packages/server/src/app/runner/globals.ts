@@ -1,6 +1,7 @@
 /** A method may run more than once, so it gets no I/O (deploy rule 22). This is against mistakes, and no sandbox. */
 import { format } from "node:util";
 import { ambient } from "@quorate/app";
+import { createTemporalClock, replaceClockOfIntl, TEMPORAL_CLOCKS } from "@quorate/base";
 
 /** What the globals need from the runner. */
 export interface World {
@@ -53,9 +54,11 @@ export function replaceGlobals(world: World): void {
       return lock(object);
     }) as never;
   }
+  const now = chance("the clock", () => world.dateMs());
+  replaceDerivedClocks(now);
   const replacements = {
     ...Object.fromEntries(Object.entries(FORBIDDEN).map(([name, instead]) => [name, forbid(name, instead)])),
-    Date: dateOf(chance("the clock", () => world.dateMs())),
+    Date: dateOf(now),
     performance: { now: chance("the clock", () => realPerformance.now()) },
     crypto: {
       randomUUID: chance("random numbers", () => realCrypto().randomUUID()),
@@ -75,6 +78,12 @@ function forbid(name: string, instead: string): () => never {
   return function () {
     throw new TypeError(`a room cannot use ${name}: ${instead}`);
   };
+}
+
+function replaceDerivedClocks(now: () => number): void {
+  const { Temporal } = globalThis as { Temporal?: { Now: Record<string, unknown> } };
+  if (Temporal !== undefined) for (const name of TEMPORAL_CLOCKS) Temporal.Now[name] = createTemporalClock(name, now);
+  replaceClockOfIntl(now);
 }
 
 function dateOf(now: () => number): DateConstructor {
