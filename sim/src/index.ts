@@ -37,7 +37,7 @@ export {
   type ProcessTools,
   type SimulationOptions,
 } from "./simulate/options.ts";
-export type { ClientTools, ScriptedFaults } from "./simulate/client-tools.ts";
+export type { ClientTools, ProcessFaults, ScriptedFaults } from "./simulate/client-tools.ts";
 export type { Arbitrary, Generated } from "./world/generate-value.ts";
 export { type Database, type DatabaseOptions, startPostgres, startRedis } from "./simulate/databases/start.ts";
 

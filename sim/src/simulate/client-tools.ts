@@ -19,6 +19,18 @@ export interface ScriptedFaults {
   cutOff(node: number | "leader", ms?: number): Promise<void>;
   /** Lets time pass at once on all clocks, as if every process had stalled. */
   skipTime(ms: number): void;
+  /** Returns the faults of the process that has this name in the option `processes`. They also hit one that is `spared`. */
+  process(name: string): ProcessFaults;
+}
+
+/** Faults of one process. Each begins at once, while the caller goes on. */
+export interface ProcessFaults {
+  /** Kills the process, as SIGKILL does. It starts again after `ms`, by default 1,000. */
+  kill(ms?: number): void;
+  /** Stops the process for `ms`, with its timers. Its connections stay open. */
+  pause(ms: number): void;
+  /** Lets nothing pass between this process and another one for `ms`, by default 1,000. The cut outlasts their restarts. */
+  cutFrom(other: string, ms?: number): void;
 }
 
 /** The second argument of a simulated client. The platform's clocks, timers and random sources work too. */

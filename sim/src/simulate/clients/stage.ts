@@ -3,6 +3,7 @@ import type { Draws } from "../story/draws.ts";
 import type { FaultedRun } from "../../faults/faulted-run.ts";
 import type { Stage } from "../faults/stage.ts";
 import type { DueTimes } from "../faults/due-times.ts";
+import type { HostFaults } from "../faults/host-faults.ts";
 import type { Leaks } from "./leaks.ts";
 import type { TcpNetwork } from "../tcp/network.ts";
 
@@ -11,6 +12,8 @@ export interface ClientStage extends Stage {
   readonly run: FaultedRun;
   readonly draws: Draws;
   readonly tcp: TcpNetwork;
+  /** They are created after the stage. */
+  readonly findHostFaults: () => HostFaults;
   readonly leaks: Leaks;
   readonly dueTimes: DueTimes;
   readonly machines: readonly MachineDefinition<Shape>[];

@@ -4,7 +4,7 @@ import { createClientTools } from "../client-tools.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import { CallSteps } from "./call-steps.ts";
-import { scriptedFaults } from "../faults/client-faults.ts";
+import { scriptedFaults } from "../faults/scripted-faults.ts";
 import type { Stage } from "../faults/stage.ts";
 import type { FileSettings } from "../files/settings.ts";
 import type { LoadTools } from "../options.ts";
@@ -190,7 +190,7 @@ export class UserClient {
           checkTool("note", values);
           story.add("note", this.name, String(values[0]), findCallSite().line).isOfUser = true;
         },
-        faults: scriptedFaults(this.#stage, this.machine),
+        faults: scriptedFaults(this.#stage, this.machine, this.#stage.findHostFaults),
       },
       draws,
       (draw) => tellDraw(story, this.name, draw),

@@ -1,13 +1,11 @@
 /** The faults that hit one client, or that it causes. Aimed faults and scripts both use these. */
-import { argument, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import { isUrgent, SESSION_MACHINE } from "@quorate/machine";
 import { showTimeSpan } from "../../world/facts/show-time-span.ts";
-import type { ScriptedFaults } from "../client-tools.ts";
 import { cutOffNode, killNode, pauseProcess } from "../../faults/effects.ts";
 import type { Cause } from "../../faults/ledger.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
-import { findCallSite } from "../platform/call-site.ts";
 import type { Stage } from "./stage.ts";
 import { COUNTED, COUNTED_IF_USED } from "../story/story.ts";
 import type { Invoke } from "../story/watched-calls.ts";
@@ -225,52 +223,4 @@ export function skipTime({ cluster, ledger, story, ttls }: Stage, ms: number, ca
   story.count(COUNTED.dateJumps);
   ttls.noteSkip();
   cluster.time.skip(ms);
-}
-
-/** Returns `ClientTools.faults`. */
-export function scriptedFaults(stage: Stage, client: ClientMachine): ScriptedFaults {
-  const { cluster } = stage;
-  const here = (): ClientFaults => new ClientFaults(stage, client, "", findCallSite().line, "scripted");
-  const nextTurn = (): Promise<void> => new Promise((resolve) => void client.process.clock.after(0, resolve));
-  const find = async (node: number | "leader"): Promise<VirtualNode> =>
-    node === "leader" ? cluster.leader() : cluster.node(node);
-  const faults: ScriptedFaults = {
-    pause(ms) {
-      here().pause(ms);
-      return nextTurn();
-    },
-    crash() {
-      if (client.replace === undefined)
-        throw new TypeError("faults.crash: only a client can crash, not begin or an invariant.");
-      here().kill();
-      return nextTurn();
-    },
-    disconnect: (ms) => here().disconnect(ms),
-    loseReply() {
-      if (cluster.nodes.length === 0)
-        throw new TypeError("faults.loseReply needs Quorate, but this simulation has nodes: 0.");
-      here().lose("reply");
-    },
-    kill: async (node, ms = 1_000) => here().killNode(await find(node), ms),
-    cutOff: async (node, ms = 1_000) => here().cutOffNode(await find(node), ms),
-    skipTime: (ms) => here().skipTime(ms),
-  };
-  const ms = argument.wholeNumber(0, 120_000);
-  const ofNode = {
-    node:
-      cluster.nodes.length === 0
-        ? () => "a node of Quorate, but this simulation has nodes: 0"
-        : argument.anyOf(argument.oneOf("leader"), argument.wholeNumber(1, cluster.nodes.length)),
-    ms: argument.optional(ms),
-  };
-  const signatures = {
-    pause: { ms },
-    crash: null,
-    disconnect: { ms },
-    loseReply: null,
-    kill: ofNode,
-    cutOff: ofNode,
-    skipTime: { ms: argument.wholeNumber(0) },
-  };
-  return argument.withCheckedArguments("faults", faults, signatures, "throws");
 }

@@ -1,6 +1,8 @@
 /** Lets faults strike at the steps of processes, and gives them the means to cut power and links. */
 import type { HostStep } from "./host-step.ts";
 import { Random } from "../../world/facts/random.ts";
+import type { Cause } from "../../faults/ledger.ts";
+import type { ClientMachine } from "../../world/virtual-world.ts";
 import { ClientFaults } from "./client-faults.ts";
 import { showPath } from "../platform/files/names.ts";
 import type { AimedFault } from "../options.ts";
@@ -20,11 +22,21 @@ interface Targets {
 
 export class HostFaults implements HostControls {
   readonly #hosts: Targets;
-  /** The functions that heal the partitions early. */
+  /** The functions that heal the aimed partitions early. */
   readonly #heals: (() => void)[] = [];
 
   constructor(hosts: Targets) {
     this.#hosts = hosts;
+  }
+
+  get names(): readonly string[] {
+    return [...this.#hosts.all.keys()];
+  }
+
+  /** Returns the machine of the latest life of a process; null before the first one. */
+  findMachine(name: string): ClientMachine | null {
+    const host = this.#hosts.all.get(name)!;
+    return host.hasStarted ? host.machine : null;
   }
 
   /** The processes that a fault of another one may hit too. */
@@ -66,7 +78,7 @@ export class HostFaults implements HostControls {
     return { records: lost, files: [...new Set(files)] };
   }
 
-  partition(pairs: readonly Pair[], ms: number, healsOthers: boolean): void {
+  partition(pairs: readonly Pair[], ms: number, healsOthers: boolean, cause: Cause = "aimed"): void {
     const { links, stage } = this.#hosts;
     if (healsOthers) for (const heal of this.#heals.splice(0)) heal();
     const heal = links.cut(pairs);
@@ -77,14 +89,13 @@ export class HostFaults implements HostControls {
     showCuts("linkCut", 1);
     stage.story.count(COUNTED_OF_HOSTS.partitions);
     const endMs = stage.cluster.time.nowMs + ms;
-    this.#heals.push(
-      stage.ledger.keepActive(ms, () => {
-        heal();
-        showCuts("linkHealed", 0);
-        if (stage.cluster.time.nowMs < endMs)
-          stage.story.add("note", "", "an earlier partition heals").isNotable = true;
-      }),
-    );
+    const undo = (): void => {
+      heal();
+      showCuts("linkHealed", 0);
+      if (stage.cluster.time.nowMs < endMs) stage.story.add("note", "", "an earlier partition heals").isNotable = true;
+    };
+    const end = stage.ledger.keepActive(ms, undo, cause);
+    if (cause === "aimed") this.#heals.push(end);
   }
 
   congest(pairs: readonly Pair[], ms: number): void {

@@ -66,6 +66,10 @@ export class Host {
     this.#hosts = hosts;
   }
 
+  get hasStarted(): boolean {
+    return this.#life !== null;
+  }
+
   /** That of the latest life. */
   get machine(): ClientMachine {
     return this.#life!.machine;

@@ -91,6 +91,7 @@ export class Application {
       keptCalls: replay.calls === null ? null : new Set(replay.calls),
       keepsRequest: findDatabases(options).size === 0 ? null : (id) => replay.requests?.includes(id) ?? true,
       tcp: new TcpNetwork(Object.keys(options.processes ?? {}), () => this.lives.hosts),
+      findHostFaults: () => this.lives.hosts.faults,
       leaks: this.leaks,
       ttls: this.ttls,
       dueTimes,

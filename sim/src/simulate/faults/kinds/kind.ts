@@ -152,6 +152,7 @@ interface WriteHit {
 
 export interface HostTarget {
   readonly name: string;
+  readonly hasStarted: boolean;
   readonly machine: ClientMachine;
   readonly disk: Disk;
 }
