@@ -62,7 +62,7 @@ ${rules.join("\n")}
 
 ## Invariants
 
-[The catalogue](../../sim/src/facts/catalogue.ts) states every invariant, and \`quorate/sim\` exports it as \`INVARIANTS\`. A failed run
+[The catalogue](../../sim/src/world/facts/catalogue.ts) states every invariant. A failed run
 prints the statement that it has violated. [The guarantees](../reference/guarantees.md) cite these:
 
 | id | statement |

@@ -13,7 +13,7 @@ const ask = (url, ms = 200) =>
 /** Answers with the number of its life. */
 const server = ({ number }) => void http.createServer((_, response) => response.end(`life ${number}`)).listen(80);
 const proxy = () =>
-  void http.createServer(async (_, response) => response.end(await ask("http://api", 100))).listen(80);
+  void http.createServer((_, response) => void ask("http://api", 100).then((text) => response.end(text))).listen(80);
 
 /** Returns what `script` has noted in one run. */
 async function observe(script, options = {}) {
