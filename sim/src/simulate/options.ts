@@ -82,7 +82,7 @@ export interface SimulationOptions {
   /** The seed of the first run. The default is 1. */
   readonly seed?: number;
   /**
-   * The maximum number of seeds. Without this option, a search with a database also ends after about 45 CPU seconds, those
+   * The maximum number of seeds, not counting those that `fc.pre` skips. Without this option, a search with a database also ends after about 45 CPU seconds, those
    * of the server included. The default is 20, or with `nodes: 0` as many as take 30 to 60 CPU seconds.
    */
   readonly seeds?: number;
@@ -279,7 +279,7 @@ export interface ApplicationFailure {
 }
 
 export interface ApplicationResult {
-  /** The number of seeds that were tried. */
+  /** The number of seeds that were tried, without those that `fc.pre` has skipped. */
   readonly runs: number;
   readonly simulatedSeconds: number;
   /** The first failure, after shrinking; null if all runs held. Only `findFailure` returns one. */

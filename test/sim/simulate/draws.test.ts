@@ -23,6 +23,19 @@ test("a seed draws and shrinks the values of release 0.8.0, with arbitraries of 
   }
 });
 
+test("an arbitrary that was written for fast-check 4 finds the methods of that version, also in a clone", () => {
+  class Dice extends fc4.Arbitrary<unknown[]> {
+    generate(random: fc4.Random): fc4.Value<unknown[]> {
+      const values = [random.nextBoolean(), random.next(5), random.nextInt(), random.clone().nextDouble()];
+      return new fc4.Value(values, undefined);
+    }
+    canShrinkWithoutContext = (_value: unknown): _value is unknown[] => false;
+    shrink = () => fc4.Stream.nil<fc4.Value<unknown[]>>();
+  }
+  for (const seed of SEEDS)
+    assert.deepEqual([new Draw("a", new Dice(), seed, "0").value], fc4.sample(new Dice(), { seed, numRuns: 1 }));
+});
+
 test("the shrinks of commands of fast-check 4 and 5 keep only those that have run", () => {
   const command = (name: number) => ({ check: () => true, run() {}, toString: () => String(name) });
   const options = { maxCommands: 20, size: "max" } as const;

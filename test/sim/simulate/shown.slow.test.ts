@@ -112,6 +112,39 @@ test("a client may return with a lock or an ephemeral key, which is only a warni
     assert.match(printed, new RegExp(`warning: a client has returned with the ${what} from ${LINE}`, "u"));
 });
 
+const FORGETTING = [
+  { what: "asks for it again", names: ["a", "a", "a"], permits: { take: 1, of: 3 } },
+  { what: "goes on with other locks", names: ["a", "b", "c", "d"], permits: undefined },
+];
+for (const { what, names, permits } of FORGETTING) {
+  test(`a client that keeps one lock and ${what} has leaked it, unless a task still releases it`, async () => {
+    const withClient = (finish) => ({
+      faults: [],
+      clients: [
+        async (q) => {
+          let first;
+          for (const name of names) {
+            const held = await q.lock.acquire(name, { permits });
+            if (first === undefined) first = held;
+            else await held.release();
+          }
+          finish(first);
+        },
+      ],
+    });
+    const { failure } = await simulated(withClient(() => {}));
+    assert.match(failure.text, new RegExp(`^U1 in seed 1: a client has leaked the lock "a" from ${LINE}`, "u"));
+    const late = await simulated(withClient((held) => void sleep(3_000).then(() => held.release())));
+    assert.equal(late.failure, null);
+  });
+}
+
+test("a leader that keeps asking for its lock, and never releases one, has leaked nothing", async () => {
+  const lead = repeating((q) => q.lock.acquire("leader", { ifAvailable: true }));
+  const { failure, counts } = await simulated({ faults: [], clients: [lead, lead] });
+  assert.deepEqual([failure, counts["locks held at return"]], [null, 1]);
+});
+
 test("a failure names the TTLs that a skip of time has ended, and no others", async () => {
   const failAfter = async (skipMs) => {
     async function client(q, { faults }) {

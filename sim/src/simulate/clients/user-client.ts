@@ -1,4 +1,5 @@
 /** One life of a process that runs the user's code: its machine, its connection, its platform and its tools. */
+import * as fc from "fast-check";
 import type { Quorate } from "@quorate/sdk";
 import { createClientTools } from "../client-tools.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
@@ -17,7 +18,7 @@ import { isHalted } from "../platform/death.ts";
 import { enterPlatform } from "../platform/platform.ts";
 import type { ClientStage } from "./stage.ts";
 import { type StepCounter, Steps } from "./steps.ts";
-import { COUNTED } from "../story/story.ts";
+import { COUNTED, COUNTED_IF_USED } from "../story/story.ts";
 import { findFollower } from "../faults/kinds/nodes.ts";
 import { tellDraw } from "../story/tell-draw.ts";
 import { type CallWatcher, WatchedCalls } from "../story/watched-calls.ts";
@@ -110,6 +111,7 @@ export class UserClient {
       ...(identity && { identity }),
       ...(connections && { connect: (create, given) => connections.open(create, given) }),
     });
+    if (counter === null) stage.story.tally.statements.ignore(name);
     machine.process.within = this.#enter;
     machine.process.onReached = (moment) => moment === "session-lost" && stage.story.count(COUNTED.sessionsLost);
     if (counter !== null && plan.latencyMs > 0) cluster.world.delay(machine, cluster.nodes, plan.latencyMs);
@@ -120,6 +122,8 @@ export class UserClient {
     if (this.#connections === null) return this.serve((tools) => program(NO_CONNECTION, tools));
     const quorate = new WatchedCalls(this.#watcher, this.#stage.machines).wrap(this.connection);
     const result = await this.serve((tools) => program(quorate, tools));
+    const leak = await this.#stage.leaks.findLeak(this.machine);
+    if (leak !== null) this.#stage.run.fail("U1", leak);
     await this.#stage.leaks.noteReturn(this.machine, [this.connection, ...this.#connections.opened]);
     await this.connection.close();
     await this.#connections.close();
@@ -136,6 +140,7 @@ export class UserClient {
     } catch (error) {
       // A dead process is stopped by an exception, and never returns.
       if (!this.machine.process.isAlive) return new Promise(() => undefined);
+      if (fc.PreconditionFailure.isFailure(error)) return this.#skipRun();
       const isAbort = signal.aborted && [error, (error as Error | null)?.cause].includes(signal.reason);
       if (isAbort && this.steps !== null) return undefined;
       throw error;
@@ -144,6 +149,14 @@ export class UserClient {
 
   endLoad(): void {
     this.machine.process.enter(() => this.#load.abort());
+  }
+
+  /** Ends the run as a violation does. `runApplication` then knows by the count that it is none. */
+  #skipRun(): Promise<never> {
+    const { run, story } = this.#stage;
+    if (!story.isOver) story.count(COUNTED_IF_USED.skippedRuns);
+    run.fail("X1", "fc.pre has skipped this run");
+    return new Promise(() => undefined);
   }
 
   #after(ms: number, then: () => void): () => void {

@@ -13,7 +13,7 @@ import type { AimedFault, AnyOptions, ApplicationFault, ApplicationRun } from ".
 import { withVirtualPlatform } from "../platform/platform.ts";
 import { SHORT_HISTORY_LIMITS } from "../faults/short-history.ts";
 import type { StoryRecorder } from "./story-recorder.ts";
-import type { Story } from "../story/story.ts";
+import { COUNTED_IF_USED, type Story } from "../story/story.ts";
 
 export interface RunOutcome extends Omit<RunResult, "calls"> {
   /** Repeats this run, and lists exactly the faults that have struck. */
@@ -39,6 +39,8 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
   readonly lastInvariant: number;
   /** Whether the calm time has begun before the top level of an entry had ended. */
   readonly hasUnfinishedEntry: boolean;
+  /** Whether `fc.pre` has ended the run, which then has no violation. */
+  readonly isSkipped: boolean;
 }
 
 export interface RunExtras {
@@ -91,8 +93,11 @@ export async function runApplication(
   const { events, counts, sentCalls, sentRequests, exchanges, tally } = story;
   const struckKinds = [...result.faultLines!.keys()].map((index) => schedule[index]!.kind);
   const scheduledNames = plan.names.filter((name) => struckKinds.some((kind) => kind === NAMES[name].scheduledAs));
+  const isSkipped = counts.has(COUNTED_IF_USED.skippedRuns);
   return {
     ...result,
+    violation: isSkipped ? null : result.violation,
+    isSkipped,
     replay: {
       ...replay,
       faults: [...result.faultLines!.keys()].map((index) => numbers[index]!),

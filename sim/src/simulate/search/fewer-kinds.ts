@@ -15,7 +15,7 @@
 import { KINDS } from "../faults/kinds/table.ts";
 import { type AimedFault, type AnyOptions, APPLICATION_FAULTS, type ApplicationFault } from "../options.ts";
 import type { RunExtras, RunOutcome } from "../run/run.ts";
-import { countFaults, ShrinkBudget } from "./shrink-budget.ts";
+import { countFaults, ShrinkBudget, type ShrinkLimits } from "./shrink-budget.ts";
 import { Shrinker, signatureOf, wordingOf } from "./shrink.ts";
 
 /** A reader can follow this many faults. */
@@ -33,8 +33,12 @@ const EARLY_MS = 1_500;
 /** Shares of `shrinkSeconds`: for the first seed, for each other failure, and for all but the final shrinking. */
 const SHARES = { firstSeed: 0.2, candidate: 0.1, search: 0.85 };
 
-export async function shrinkAcrossSeeds(options: AnyOptions, failed: RunOutcome): Promise<RunOutcome> {
-  const budget = new ShrinkBudget(options, failed);
+export async function shrinkAcrossSeeds(
+  options: AnyOptions,
+  failed: RunOutcome,
+  limits?: ShrinkLimits,
+): Promise<RunOutcome> {
+  const budget = new ShrinkBudget(options, failed, limits);
   const best = await findFewerRequests(options, await findFewerFaults(options, failed, budget), budget);
   budget.tellIfUsedUp(best);
   return best;

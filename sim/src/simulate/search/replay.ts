@@ -35,7 +35,8 @@ export async function repeatSavedRun(options: AnyOptions, saved: SavedRun): Prom
     if (outcome.violation !== null || !hasLeftOut) return { run, outcome };
     // A wrong fix may do its harm in a new call, which the saved run does not know.
     const whole = { ...run, calls: null, ...(run.requests && { requests: null }) };
-    return { run: whole, outcome: await runSaved(options, whole) };
+    const ofWhole = await runSaved(options, whole);
+    return ofWhole.isSkipped ? { run, outcome } : { run: whole, outcome: ofWhole };
   }
   // The run has left out the calls that it does not know, which can make correct code fail.
   const knowsNoCall = run.calls !== null && run.calls.length > 0 && outcome.story.sentCalls.length === 0;
@@ -59,6 +60,7 @@ function findRun(saved: SavedRun): ApplicationRun {
 
 /** Says how the user's code has departed from a saved run; null if it has not. */
 function describeMisfit({ calls, faults, aimed }: ApplicationRun, outcome: RunOutcome): string | null {
+  if (outcome.isSkipped) return "fc.pre skips it";
   const sent = new Set(outcome.story.sentCalls);
   const missing = calls?.find((id) => !sent.has(id));
   if (missing !== undefined) return `the clients have not made its call "${missing}"`;

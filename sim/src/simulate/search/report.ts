@@ -114,6 +114,7 @@ export function summarize(
 ): string {
   const refusing = tally.ports.listRefusing();
   const neverDue = tally.timers.listNeverDue();
+  const failing = tally.statements.listFailing();
   const unanswered = tally.listUnanswered();
   const {
     [COUNTED.calls]: calls,
@@ -134,6 +135,7 @@ export function summarize(
     ...tally.replies.listServers().map((line) => `  ${line}`),
     ...(neverDue.length === 0 ? [] : [`  These timers never came due: ${neverDue.join(", ")}`]),
     ...(unanswered.length === 0 ? [] : [`  These calls never reached their machine: ${unanswered.join(", ")}`]),
+    ...failing.map((error) => `  No statement of this process succeeded: ${error}`),
     ...(unstruck.length === 0 ? [] : [`  These faults never struck: ${unstruck.join("; ")}`]),
     ...(refusing.length === 0 ? [] : [`  These ports refused all connections: ${refusing.join(", ")}`]),
     ...(missed.length === 0 ? [] : [`  Your code never met: ${missed.join(", ")}`]),

@@ -9,18 +9,29 @@ const PROGRESS_SECONDS = 3;
 /** Setting up a run costs as much as this many events. */
 export const SETUP_EVENTS = 300;
 
+/** What a search that goes on after a failure adds to `shrinkSeconds`. */
+export interface ShrinkLimits {
+  /** Whether a run has the failure that is being shrunk. Any other counts as a pass. */
+  isAlike(outcome: RunOutcome): boolean;
+  /** Asked after each run. */
+  mayGoOn(): boolean;
+}
+
 export class ShrinkBudget {
   /** The work so far, in a unit that is the same on all machines. */
   events = 0;
   readonly #options: AnyOptions;
   readonly #first: RunOutcome;
+  readonly #limits: ShrinkLimits | undefined;
   readonly #print: (text: string) => void;
   readonly #beganSeconds = cpuSeconds();
   #smallest: RunOutcome;
   #progressSeconds = cpuSeconds() + PROGRESS_SECONDS;
   #runs = 0;
+  #isStopped = false;
 
-  constructor(options: AnyOptions, failed: RunOutcome) {
+  constructor(options: AnyOptions, failed: RunOutcome, limits?: ShrinkLimits) {
+    this.#limits = limits;
     this.#options = options;
     this.#first = failed;
     this.#smallest = failed;
@@ -33,7 +44,7 @@ export class ShrinkBudget {
   }
 
   hasTime(untilShare: number): boolean {
-    return this.usedShare < Math.min(1, untilShare);
+    return !this.#isStopped && this.usedShare < Math.min(1, untilShare);
   }
 
   async run(run: ApplicationRun, extras?: RunExtras): Promise<RunOutcome> {
@@ -45,7 +56,10 @@ export class ShrinkBudget {
       this.#progressSeconds = cpuSeconds() + PROGRESS_SECONDS;
       this.#print(`simulate: shrinking the failure of seed ${run.seed}, run ${this.#runs} (${gains})`);
     }
-    return outcome;
+    this.#isStopped ||= this.#limits?.mayGoOn() === false;
+    return outcome.violation !== null && this.#limits?.isAlike(outcome) === false
+      ? { ...outcome, violation: null }
+      : outcome;
   }
 
   noteProgress(shrunk: RunOutcome): void {

@@ -2,6 +2,7 @@
 import { QuorateError } from "@quorate/base";
 import { PortTally } from "./port-tally.ts";
 import { ReplyTally } from "./reply-tally.ts";
+import { StatementTally } from "./statement-tally.ts";
 import { TimerTally } from "./timer-tally.ts";
 import type { WatchedCall } from "./watched-calls.ts";
 
@@ -20,6 +21,7 @@ export class CallTally {
   readonly replies: ReplyTally = new ReplyTally();
   /** The summary leaves these out, because they meet no faults. */
   readonly repliesToInvariants: ReplyTally = new ReplyTally();
+  readonly statements: StatementTally = new StatementTally();
   readonly timers: TimerTally = new TimerTally();
   /** The shapes of the calls that a machine has answered, if only by a refusal. */
   readonly #answered = new Set<string>();
@@ -43,17 +45,19 @@ export class CallTally {
     this.ports.add(other.ports);
     this.replies.add(other.replies);
     this.repliesToInvariants.add(other.repliesToInvariants);
+    this.statements.add(other.statements);
     this.timers.add(other.timers);
     for (const shape of other.#answered) this.#answered.add(shape);
     for (const miss of other.#misses.values()) this.#addMiss(miss);
   }
 
-  /** Returns null unless all calls, all connections or all requests have failed. */
+  /** Returns null unless all calls, all connections, all statements or all requests have failed. */
   describeTotalMiss(): string | null {
     const [usual] = this.#findUnanswered();
     if (usual === undefined || this.#answered.size > 0)
       return (
         this.ports.describeTotalMiss() ??
+        this.statements.describeTotalMiss() ??
         (this.repliesToInvariants.hasSuccess ? null : this.replies.describeTotalMiss())
       );
     const hint = usual.code === "UNKNOWN_MACHINE" ? " Pass it to simulate in the option machines or app." : "";

@@ -72,6 +72,7 @@ export const COUNTED_IF_USED = {
   statements: "statements",
   lockWaits: "waits for locks",
   requestsLeftOut: "requests left out",
+  skippedRuns: "runs skipped by fc.pre",
   invariantsSkipped: "invariants skipped for lack of history",
 } as const;
 

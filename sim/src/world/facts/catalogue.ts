@@ -95,7 +95,7 @@ export const INVARIANTS = {
   S1: "A backup has every write that was acknowledged before it began.",
   S2: "A node that was restored from a backup opens all its groups, and accepts writes.",
   T1: "A node accepts no request from a client whose token was removed, and sends it nothing.",
-  U1: "The user's own invariants hold.",
+  U1: "The user's own invariants hold, and no client leaks a lock.",
   W1: "The promised ballot on a disk never decreases, not even if the replica leaves its group and returns.",
   W2: "An idle group answers within two election timeouts, also if a link is cut or a node is down.",
   W3: "The log of a node stays within its budget, also if a group is idle.",
@@ -196,7 +196,7 @@ export const INVARIANTS = {
   U10: "The log applies only outcomes that a leader has made, under the deploy in force, and at no later date than its own.",
   U11: "No call with a date after the timer of its room precedes the firing.",
   U12: "A call that hangs fails, and other rooms are served meanwhile.",
-  U13: "Some call of the user's clients reaches its machine.",
+  U13: "The runs test something: not all of them are skipped, and not all calls, requests or statements fail.",
 } as const;
 
 /** The id of one of the {@link INVARIANTS}. */

@@ -6,7 +6,7 @@
  */
 import type { Decoder, DecoderListener, Result, Statement } from "../../story/statements/decoder.ts";
 import { Fields, type Frame, Frames, readColumnNames, readError, readRow } from "./messages.ts";
-import { isHousekeeping, type Outcome, ROWS_MAX, showOutcome, showSql, topicOf } from "./show.ts";
+import { isControl, isHousekeeping, type Outcome, ROWS_MAX, showOutcome, showSql, topicOf } from "./show.ts";
 
 /** The codes of a client's first message, other than a protocol version. */
 const FIRST_CODES = { cancel: 80_877_102, ssl: 80_877_103, gss: 80_877_104 };
@@ -115,7 +115,8 @@ export class PostgresDecoder implements Decoder {
   }
 
   #sendSql({ sql, topic }: Prepared, values: readonly (Buffer | null)[]): Statement {
-    return this.#send({ topic, isRoutine: isHousekeeping(sql), show: (clues) => showSql(sql, values, clues) });
+    const show: Statement["show"] = (clues) => showSql(sql, values, clues);
+    return this.#send({ topic, isRoutine: isHousekeeping(sql), isControl: isControl(sql), show });
   }
 
   #send(statement: Statement): Statement {

@@ -13,6 +13,8 @@ const VERB = new RegExp(String.raw`^(?:\s|\(|${COMMENT})*([a-z]+)`, "isu");
 const TABLE = /\b(?:from|into|update|table)\s+(?:only\s+)?(?:"?\w+"?\.)?"?([a-z_]+)/iu;
 /** What drivers send by themselves: a ping, or a look at the server's version or types. */
 const HOUSEKEEPING = /^\s*(?:;|select\s+(?:1|version\(\))\s*;?)?\s*$|\bfrom\s+(?:pg_catalog\.)?pg_type\b/iu;
+const CONTROL =
+  /^\s*(?:(?:abort|begin|commit|deallocate|discard|end|listen|release|reset|rollback|savepoint|set|show|start|unlisten)\b[^;]*(?:;\s*|$))+$/iu;
 
 /** How one command has ended. */
 export interface Outcome {
@@ -28,6 +30,10 @@ export function topicOf(sql: string): string {
   const verb = VERB.exec(sql)?.[1]?.toUpperCase() ?? "an empty query";
   const table = TABLE.exec(sql)?.[1];
   return table === undefined ? verb : `${verb} ${table}`;
+}
+
+export function isControl(sql: string): boolean {
+  return CONTROL.test(sql);
 }
 
 export function isHousekeeping(sql: string): boolean {

@@ -6,6 +6,7 @@ import { RespParser, type Value } from "./resp.ts";
 
 /** What drivers send by themselves. A report shows them only if they fail, and then without arguments, which may be passwords. */
 const HOUSEKEEPING = new Set(["AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "QUIT", "SELECT"]);
+const CONTROL = new Set(["DISCARD", "MULTI", "RESET", "UNWATCH", "WATCH"]);
 const SUBSCRIPTION = /^[PS]?(?:UN)?SUBSCRIBE$/u;
 const MESSAGE = /^[PS]?MESSAGE$/u;
 const SCRIPT_LENGTH = 40;
@@ -54,6 +55,7 @@ export class RedisDecoder implements Decoder {
     const statement: Statement = {
       topic: name.startsWith("EVALSHA") ? `${name} ${showWords(name, items.slice(1, 2))[0]}` : name,
       isRoutine,
+      isControl: CONTROL.has(name),
       show: (clues) =>
         showLine([name, ...(isRoutine ? [] : showWords(name, items.slice(1)))].join(" "), clues, STATEMENT_LENGTH),
     };

@@ -6,6 +6,8 @@ export interface Statement {
   readonly topic: string;
   /** A part of a handshake, or a driver's housekeeping. A report shows it only if it fails or waits. */
   readonly isRoutine: boolean;
+  /** Whether it only steers a transaction or a session, as `BEGIN` does, and so succeeds whatever the data are. */
+  readonly isControl?: boolean;
   show(clues: Clues): string;
 }
 

@@ -179,6 +179,7 @@ export class Session {
     // The server may refuse a statement before all of its bytes have arrived.
     this.#arrive(exchange);
     exchange.result = result;
+    this.#story.tally.statements.noteResult(this.#connection, statement, result);
     exchange.answeredAtMs = this.#story.nowMs;
     if (this.#open.delete(statement) && hasWaited(exchange)) {
       const waited = showTimeSpan(exchange.answeredAtMs - exchange.arrivedAtMs!);
