@@ -1,17 +1,27 @@
-/** What CommonJS sees of its loader in one life: `module`, `require` and `node:module`. */
+/**
+ * What CommonJS sees of its loader in one life: `module`, `require` and `node:module`. As in Node, `require` passes through
+ * `Module.prototype.require`, `Module._load` and `Module._resolveFilename`, which aliases and tracing libraries replace.
+ */
 import Module, { createRequire } from "node:module";
-import { dirname, isAbsolute, join } from "node:path";
+import { basename, dirname, extname, isAbsolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { refuse } from "../platform/context.ts";
 import type { CommonJsFile, Loader } from "./compile.ts";
 import type { Sources } from "./sources.ts";
 
 type Load = (specifier: string, importer: string) => unknown;
 
+type ResolveOptions = { paths?: string[] } | undefined;
+
 interface ModuleInternals {
-  readonly _extensions?: object;
+  readonly _extensions?: Readonly<Record<string, unknown>>;
+  _load(specifier: string, parent: Module, isMain: boolean): unknown;
+  _resolveFilename(specifier: string, parent: Module, isMain: boolean, options?: ResolveOptions): string;
   _nodeModulePaths(folder: string): string[];
 }
 
+const WITHOUT_HOOK =
+  "The simulator has its own loader, which compiles TypeScript and follows the paths of tsconfig.json. Turn the hook off by env, or bundle the service and pass that file";
 const COMPILE_CACHE_DISABLED = 3;
 const internals = Module as unknown as ModuleInternals;
 
@@ -20,15 +30,10 @@ export class CommonJs {
   readonly cache = Object.create(null) as Record<string, Module>;
   /** This is `node:module`. The properties that a library sets on it reach neither the test nor the next life. */
   readonly moduleClass: typeof Module;
-  readonly #extensions = new Proxy(
-    { ...internals._extensions },
-    {
-      set: (handlers, ending, handler) => {
-        this.#warnOfHook("require.extensions");
-        return Reflect.set(handlers, ending, handler);
-      },
-    },
-  );
+  readonly #extensions = { ...internals._extensions };
+  readonly #originalExtensions = { ...internals._extensions };
+  /** A program may also create a module by `new Module()`, which Node's loader serves. */
+  readonly #modules = new WeakSet<Module>();
   readonly #sources: Sources;
   readonly #load: Load;
   /** Without a parent, an older program takes itself for the main module. */
@@ -64,17 +69,19 @@ export class CommonJs {
 
   createModule(path: string, parent: Module = this.#root): Module {
     const names = { id: path, filename: path, path: dirname(path) };
-    const state = { parent, children: [], exports: {}, loaded: false, require: this.#createRequire(path) };
-    return Object.setPrototypeOf({ ...names, ...state }, this.moduleClass.prototype) as Module;
+    const state = { parent, children: [], exports: {}, loaded: false, require: undefined as unknown };
+    const module = Object.setPrototypeOf({ ...names, ...state }, this.moduleClass.prototype) as Module;
+    module.require = this.#createRequire(module);
+    this.#modules.add(module);
+    return module;
   }
 
-  #createRequire(path: string): NodeJS.Require {
-    const resolve = (specifier: string, options?: { paths?: string[] }): string => {
-      const found = options === undefined ? this.#sources.resolve(specifier, path, "require") : "";
-      return isAbsolute(found) ? found : createRequire(path).resolve(specifier, options);
-    };
-    resolve.paths = (specifier: string): string[] | null => createRequire(path).resolve.paths(specifier);
-    const require = (specifier: string): unknown => this.#load(specifier, path);
+  #createRequire(module: Module): NodeJS.Require {
+    const hooks = this.moduleClass as unknown as ModuleInternals;
+    const resolve = (specifier: string, options?: ResolveOptions): string =>
+      hooks._resolveFilename(specifier, module, false, options);
+    resolve.paths = (specifier: string): string[] | null => createRequire(module.filename).resolve.paths(specifier);
+    const require = (specifier: string): unknown => this.moduleClass.prototype.require.call(module, specifier);
     return Object.assign(require, {
       resolve,
       main: this.#main,
@@ -83,33 +90,64 @@ export class CommonJs {
     }) as NodeJS.Require;
   }
 
+  /** This is `Module._resolveFilename`, until a hook replaces it. */
+  readonly #resolveFilename: ModuleInternals["_resolveFilename"] = (specifier, parent, isMain, options) => {
+    if (!this.#modules.has(parent)) return internals._resolveFilename(specifier, parent, isMain, options);
+    const found = options?.paths === undefined ? this.#sources.resolve(specifier, parent.filename, "require") : "";
+    return isAbsolute(found) ? found : createRequire(parent.filename).resolve(specifier, options);
+  };
+
+  /** This is `Module._load`, until a hook replaces it. */
+  readonly #loadModule: ModuleInternals["_load"] = (specifier, parent, isMain) => {
+    if (!this.#modules.has(parent)) return internals._load(specifier, parent, isMain);
+    const hooks = this.moduleClass as unknown as ModuleInternals;
+    const isHooked = (ending: string): boolean => this.#extensions[ending] !== this.#originalExtensions[ending];
+    const hasHooks = hooks._resolveFilename !== this.#resolveFilename || Object.keys(this.#extensions).some(isHooked);
+    if (!hasHooks || specifier.startsWith("node:")) return this.#load(specifier, parent.filename);
+    const path = hooks._resolveFilename(specifier, parent, false);
+    // Quorate and the packages that the simulator replaces are known only by their names.
+    const isUsual = this.#findUsualPath(specifier, parent) === path;
+    const ending = extname(path) in this.#extensions ? extname(path) : ".js";
+    if (isAbsolute(path) && !(path in this.cache) && isHooked(ending))
+      refuse(`requires ${basename(path)} through a hook in require.extensions`, WITHOUT_HOOK);
+    return this.#load(isUsual ? specifier : path, parent.filename);
+  };
+
+  #findUsualPath(specifier: string, parent: Module): string | undefined {
+    try {
+      return this.#resolveFilename(specifier, parent, false);
+    } catch {
+      // Only the hook knows this name.
+      return undefined;
+    }
+  }
+
   #createModuleClass(): typeof Module {
     class OwnModule extends Module {}
     const define = (target: object, name: string, value: unknown): void =>
       void Object.defineProperty(target, name, { value, configurable: true, enumerable: true, writable: true });
     const createOwnRequire = (from: string | URL): NodeJS.Require => {
       const path = String(from).startsWith("file:") ? fileURLToPath(String(from)) : String(from);
-      return this.#createRequire(/[\\/]$/u.test(path) ? join(path, "index.js") : path);
+      return this.createModule(/[\\/]$/u.test(path) ? join(path, "index.js") : path).require as NodeJS.Require;
     };
     const own = {
       Module: OwnModule,
       createRequire: createOwnRequire,
       _cache: this.cache,
       _extensions: this.#extensions,
-      // These would change the loader of the test for good.
-      register: () => this.#warnOfHook("module.register"),
-      registerHooks: () => {
-        this.#warnOfHook("module.registerHooks");
-        return { deregister: () => undefined };
-      },
+      _load: this.#loadModule,
+      _resolveFilename: this.#resolveFilename,
+      // These would change the loader of the test for good, and not that of the process.
+      register: () => refuse("calls module.register", WITHOUT_HOOK),
+      registerHooks: () => refuse("calls module.registerHooks", WITHOUT_HOOK),
       enableCompileCache: () => ({ status: COMPILE_CACHE_DISABLED }),
     };
     for (const [name, value] of [...Object.entries(Module), ...Object.entries(own)])
       if (name !== "prototype") define(OwnModule, name, value);
     define(OwnModule.prototype, "parent", undefined);
-    this.#watchHook(OwnModule, "_load");
-    this.#watchHook(OwnModule, "_resolveFilename");
-    this.#watchHook(OwnModule.prototype, "require");
+    define(OwnModule.prototype, "require", function (this: Module, specifier: string) {
+      return (OwnModule as unknown as ModuleInternals)._load(specifier, this, false);
+    });
     // Few modules read their search paths.
     Object.defineProperty(OwnModule.prototype, "paths", {
       get(this: Module): string[] {
@@ -120,23 +158,5 @@ export class CommonJs {
       },
     });
     return OwnModule;
-  }
-
-  #watchHook(holder: object, name: string): void {
-    let hook: unknown = Reflect.get(holder, name);
-    Object.defineProperty(holder, name, {
-      configurable: true,
-      get: () => hook,
-      set: (given: unknown) => {
-        hook = given;
-        this.#warnOfHook(`Module.${name}`);
-      },
-    });
-  }
-
-  #warnOfHook(name: string): void {
-    const advice =
-      "If your code needs it, use the paths of tsconfig.json for aliases, or bundle the service and pass that file";
-    this.#sources.warn(`a process hooks into ${name}, which has no effect on the modules of a simulation. ${advice}`);
   }
 }

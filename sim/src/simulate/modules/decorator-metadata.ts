@@ -23,13 +23,12 @@ const ENDING = /\.[cm]?[jt]sx?$/u;
 export class DecoratorMetadata {
   /** By the path of tsconfig.json. */
   readonly #outputs = new Map<string, Output>();
-  readonly #warn: (text: string) => void;
 
-  constructor(warn: (text: string) => void) {
-    this.#warn = warn;
-  }
-
-  /** Returns undefined if the translation of esbuild must do. */
+  /**
+   * Returns undefined if the project wants no metadata.
+   *
+   * @throws Error if it may want some, and `tsc` gives none. The service would then inject or store the wrong things.
+   */
   emit(path: string): Emitted | undefined {
     const config = findConfig(dirname(path));
     if (config === undefined) return undefined;
@@ -39,10 +38,9 @@ export class DecoratorMetadata {
     const emitted = "problem" in output ? undefined : output.get(path.replace(ENDING, ""));
     if (emitted !== undefined) return emitted;
     const problem = "problem" in output ? output.problem : `it does not include ${path}`;
-    this.#warn(
+    throw new Error(
       `decorators get no metadata from ${config}, because ${problem}. Mend that, or build the service and pass the built file as entry`,
     );
-    return undefined;
   }
 }
 
@@ -55,7 +53,10 @@ function findConfig(folder: string): string | undefined {
 function compileProject(config: string): Output {
   const folders = createRequire(config).resolve.paths("typescript") ?? [];
   const tsc = folders.map((folder) => join(folder, "typescript/bin/tsc")).find((path) => existsSync(path));
-  if (tsc === undefined) return { problem: "the package typescript is not installed" };
+  if (tsc === undefined) {
+    const mayWantMetadata = /"(?:emitDecoratorMetadata|extends)"/u.test(readFileSync(config, "utf8"));
+    return mayWantMetadata ? { problem: "the package typescript is not installed" } : "needs no metadata";
+  }
   const run = (...flags: string[]): { readonly status: number | null; readonly stdout: string } =>
     spawnSync(process.execPath, [tsc, "--project", config, ...flags], { encoding: "utf8", maxBuffer: Infinity });
   const shown = run("--showConfig");

@@ -44,7 +44,7 @@ export class Sources {
   readonly #outsideOfRuns = AsyncLocalStorage.snapshot();
   readonly #warn: (text: string) => void;
   readonly #warned = new Set<string>();
-  readonly #metadata = new DecoratorMetadata((text) => this.warn(text));
+  readonly #metadata = new DecoratorMetadata();
   readonly #byPath = new Map<string, Source>();
   /** A failure is kept too, because each life tries the same optional dependencies. */
   readonly #byImport = new Map<string, Record<ImportKind, Map<string, string | { readonly error: unknown }>>>();
@@ -60,8 +60,7 @@ export class Sources {
     this.#warn = warn;
   }
 
-  /** Prints each text once. */
-  warn(text: string): void {
+  #warnOnce(text: string): void {
     if (!this.#warned.has(text)) this.#outsideOfRuns(() => this.#warn(text));
     this.#warned.add(text);
   }
@@ -165,7 +164,7 @@ export class Sources {
       throw new Error(`${importer} imports ${other}, but the test uses another copy of Quorate. Install only one.`);
     }
     if (path.endsWith(".node"))
-      this.warn(`the native addon ${path} cannot be loaded anew, so all processes and runs share its state`);
+      this.#warnOnce(`the native addon ${path} cannot be loaded anew, so all processes and runs share its state`);
     return { format: "shared", path, exports: require(path) };
   }
 
