@@ -112,7 +112,7 @@ export function keepTraps(find: FindStandIn): void {
   installTraps([
     ...listForbidden(),
     { target: globals["process"], object: "process", names: ["exit", "abort", "kill"] },
-    { target: findBuiltinModule("node:os"), object: "os", names: ["hostname"] },
+    { target: findBuiltinModule("node:os"), object: "os", names: ["hostname", "uptime"] },
   ]);
 }
 
@@ -181,6 +181,11 @@ function setTrap(target: Target, name: string, displayName: string): (() => void
   return [restore];
 }
 
+/** The stand-in "local time" has this form. It runs `work` in the time zone of its caller. */
+function callNow(work: () => object): object {
+  return work();
+}
+
 function createTrap(original: PlatformFunction, name: string): object {
   const find = (): PlatformFunction => {
     // A reducer meets the same guards as on a real node.
@@ -197,11 +202,11 @@ function createTrap(original: PlatformFunction, name: string): object {
     apply: (_target, self, values) => Reflect.apply(find(), self, values) as unknown,
     construct(target, values, newTarget) {
       const isNow = values.length === 0 && find() !== original;
-      return Reflect.construct(
-        target,
-        isNow ? [(globals["Date"]!["now"] as () => number)()] : values,
-        newTarget === trap ? target : newTarget,
-      ) as object;
+      const given = isNow ? [(globals["Date"]!["now"] as () => number)()] : values;
+      const create = (): object => Reflect.construct(target, given, newTarget === trap ? target : newTarget) as object;
+      const isLocal = given.length > 1 || typeof given[0] === "string";
+      const inZone = isLocal ? findStandIn?.("local time", callNow) : undefined;
+      return ((inZone ?? callNow) as typeof callNow)(create);
     },
   });
   return trap;

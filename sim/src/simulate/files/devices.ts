@@ -1,6 +1,7 @@
-/** The devices of a simulated process. Its standard input is empty, and its output is that of the test. */
+/** The devices of a simulated process. Its standard input is empty. */
 import { randomFillSync } from "node:crypto";
 import { constants } from "node:fs";
+import { keepOutput } from "../platform/output.ts";
 import { attempt, fail } from "./errors.ts";
 import type { OpenFile } from "./file-system.ts";
 import { createStatus } from "./inodes.ts";
@@ -41,7 +42,8 @@ function createDevice(path: string, methods: Partial<OpenFile> = {}): OpenFile {
 }
 
 /** Blocks while a pipe is full, because a run must not depend on how fast its output is read. */
-function print(fd: number, bytes: Uint8Array): number {
+function print(fd: 1 | 2, bytes: Uint8Array): number {
+  if (keepOutput(fd, bytes)) return bytes.length;
   let written = 0;
   while (written < bytes.length) {
     const count = attempt(() => realFs.writeSync(fd, bytes, written), ["EAGAIN"]);

@@ -9,8 +9,6 @@
  */
 import fs from "node:fs";
 import { resolve } from "node:path";
-import { PassThrough } from "node:stream";
-import { parseEnv } from "node:util";
 import { findFiles } from "../platform/files/process-files.ts";
 import { findProcess, refuse, type VirtualPlatform } from "../platform/context.ts";
 import { setOwnProperties } from "../platform/environment.ts";
@@ -50,9 +48,8 @@ export async function runEntry(sources: Sources, source: Source, launch: Launch)
 function prepareProcess(view: NodeJS.Process, path: string, { args, cwd }: Launch): void {
   let folder = cwd;
   const files = findFiles()!;
-  setOwnProperties({ env: view.env, argv: [process.execPath, path, ...args], execArgv: [], cwd: () => folder });
+  setOwnProperties({ argv: [process.execPath, path, ...args], execArgv: [], cwd: () => folder });
   Object.assign(view, NO_CHANNEL, {
-    stdin: Object.assign(new PassThrough(), { fd: 0, ref: () => view.stdin, unref: () => view.stdin }),
     chdir(to: string) {
       // With the dot, a file fails with ENOTDIR.
       fs.statSync(`${resolve(folder, to)}/.`);
@@ -62,9 +59,6 @@ function prepareProcess(view: NodeJS.Process, path: string, { args, cwd }: Launc
       const previous = files.umask;
       files.umask = typeof next === "string" ? Number.parseInt(next, 8) : next;
       return previous;
-    },
-    loadEnvFile(file: fs.PathLike = ".env") {
-      for (const [name, value] of Object.entries(parseEnv(fs.readFileSync(file, "utf8")))) view.env[name] ??= value;
     },
   });
   for (const name of CHANGES_OF_REAL_PROCESS.filter((each) => each in view))

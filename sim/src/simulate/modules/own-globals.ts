@@ -9,6 +9,15 @@ export const BUILT_IN_GLOBALS: ReadonlySet<string> = new Set(
   encodeURIComponent global globalThis isFinite isNaN parseFloat parseInt process setInterval setTimeout`.split(/\s+/u),
 );
 
+/** The collector would call back at a real time, perhaps after the life has ended. The language allows it never to call. */
+class SilentRegistry extends FinalizationRegistry<unknown> {
+  constructor(cleanUp: (held: unknown) => void) {
+    super(typeof cleanUp === "function" ? ignore : cleanUp);
+  }
+}
+
+function ignore(): void {}
+
 export class OwnGlobals {
   /** The variables that hide the real ones. */
   readonly own = Object.create(null) as Record<string, unknown>;
@@ -20,7 +29,12 @@ export class OwnGlobals {
     this.view = overlay(globalThis, this.own, (name) => {
       if (BUILT_IN_GLOBALS.has(String(name))) for (const refresh of this.#followers) refresh();
     });
-    Object.assign(this.own, { globalThis: this.view, global: this.view, process });
+    Object.assign(this.own, {
+      globalThis: this.view,
+      global: this.view,
+      process,
+      FinalizationRegistry: SilentRegistry,
+    });
   }
 
   /** Calls `refresh` now, and whenever the life replaces a built-in global. */

@@ -28,7 +28,10 @@ export class OwnProcess implements ProcessHandlers {
     for (const name of EMITTER_METHODS)
       own[name] = (Reflect.get(EventEmitter.prototype, name) as () => unknown).bind(this.view);
     Object.assign(own, {
-      env: { ...process.env },
+      env: process.env,
+      stdin: process.stdin,
+      stdout: process.stdout,
+      stderr: process.stderr,
       exitCode: undefined,
       exit: (code?: number | string) => this.exit(code),
       reallyExit: (code: number) => process.exit(code),
@@ -74,6 +77,10 @@ export class OwnProcess implements ProcessHandlers {
       throw error;
     }
     return this.exception(toError(reason), "unhandledRejection");
+  }
+
+  warning(warning: unknown): boolean {
+    return this.view.emit("warning", warning);
   }
 
   #kill(pid: number, signal: string | number = "SIGTERM"): true {

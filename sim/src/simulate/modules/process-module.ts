@@ -12,6 +12,7 @@ import type { AnyOptions, CompiledProcess, ProcessOptions, SimulationOptions } f
 import { setEnvironment } from "../platform/environment.ts";
 import { printToStderr } from "../platform/real-process.ts";
 import { runEntry } from "./entry.ts";
+import { createTransportClass } from "./log-transport.ts";
 import { OwnProcess } from "./own-process.ts";
 import { Registry } from "./registry.ts";
 import { Sources, USE_ENTRY } from "./sources.ts";
@@ -71,7 +72,9 @@ function mainOfEntry(
 export function mainOfModule(sources: Sources, name: string, url: URL): (tools: unknown) => Promise<void> {
   const source = sources.prepare(name, url);
   return async (tools) => {
-    const { default: main } = await new Registry(sources, new OwnProcess().view).import(source, false);
+    const { view } = new OwnProcess();
+    const replacements = new Map([["thread-stream", createTransportClass(sources, view)]]);
+    const { default: main } = await new Registry(sources, view, { replacements }).import(source, false);
     if (typeof main !== "function") {
       const message = `simulate: the default export of ${source.path} must be the function main(tools) of the process "${name}". ${USE_ENTRY}`;
       throw new QuorateError("BAD_OPTION", "not-applied", message, { file: url.href });

@@ -14,6 +14,8 @@ export interface CallSite {
   readonly isIndirect: boolean;
   /** Whether a module loader, a test runner, Node's performance timeline or the transport of a logger stands between them. */
   readonly isTooling: boolean;
+  /** Whether the innermost caller, apart from Node and Quorate, is a module that a simulated process has loaded. */
+  readonly isOfModule: boolean;
 }
 
 const FRAMES_MAX = 16;
@@ -80,6 +82,7 @@ function findWithin(framesMax: number, callee: PlatformFunction): CallSite {
       path: lines.join(),
       isIndirect: !isUsersFrame(frames[0] ?? ""),
       isTooling: isCalledByTooling(rawFrames),
+      isOfModule: isCompiledFrame(rawFrames.find(isForeignFrame) ?? ""),
     };
     sites.set(key, site);
   }

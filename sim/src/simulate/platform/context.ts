@@ -20,6 +20,8 @@ export interface Identity {
   readonly exit: (code: number) => void;
   /** Tells the report of an uncaught error that the process has handled. */
   readonly noteHandled: (error: unknown) => void;
+  /** Takes the bytes of standard output (1) and standard error (2). Absent in a client, whose output is the test's. */
+  readonly print?: (fd: 1 | 2, bytes: Uint8Array) => void;
   /** Set by a life that has its own `process` object. */
   handlers?: ProcessHandlers;
 }
@@ -29,6 +31,7 @@ export interface ProcessHandlers {
   signal(name: NodeJS.Signals): boolean;
   exception(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): boolean;
   rejection(reason: unknown, promise: unknown): boolean;
+  warning(warning: unknown): boolean;
 }
 
 /** What the code of one simulated process gets in place of the platform. */

@@ -1,45 +1,70 @@
-/** Gives a simulated process its own properties on the real `process`, where Node's modules read them too. */
-import { findContext, findProcess, type RunScope, type VirtualPlatform } from "./context.ts";
+/**
+ * Gives each life its own environment, standard streams and console. They are properties of the real `process` and
+ * `globalThis`, so that Node's modules and the libraries of the test find them too.
+ */
+import { findContext, findProcess, outsideOfRun, type VirtualPlatform } from "./context.ts";
+import { createConsole, createInput, OutputStream } from "./output.ts";
+import { applyPatches, divertProperty } from "./patches.ts";
 import { realProcess } from "./real-process.ts";
+import { createVariables, variablePatches } from "./variables.ts";
 
-type Name = "env" | "argv" | "execArgv" | "cwd";
+const OF_PROCESS = ["env", "argv", "execArgv", "cwd", "stdin", "stdout", "stderr"] as const;
+
+type Name = (typeof OF_PROCESS)[number] | "console";
 type Properties = Partial<Record<Name, unknown>>;
 
 const ownProperties = new WeakMap<VirtualPlatform, Properties>();
-const replacedIn = new WeakMap<RunScope, Set<Name>>();
 
-/** Lets the calling life see a copy of the test's variables with these changes. Undefined removes a variable. */
+/** Returns the function that restores the real properties. */
+export function divertOwnProperties(): () => void {
+  const undos = [
+    ...[...new Set([process, realProcess])].flatMap((target) =>
+      OF_PROCESS.map((name) => divertProperty(target, name, findProperties)),
+    ),
+    divertProperty(globalThis, "console", findProperties),
+    applyPatches(variablePatches),
+  ];
+  return () => {
+    for (const undo of undos) undo();
+  };
+}
+
+/** Changes the variables of the calling life, which begin as a copy of the test's. Undefined removes a variable. */
 export function setEnvironment(changes: Readonly<NodeJS.ProcessEnv>): void {
-  const variables = Object.entries({ ...process.env, ...changes }).filter(([, value]) => value !== undefined);
-  setOwnProperties({ env: Object.fromEntries(variables) });
+  for (const [name, value] of Object.entries(changes)) {
+    if (value === undefined) Reflect.deleteProperty(process.env, name);
+    else process.env[name] = value;
+  }
 }
 
 /** Only the calling life sees these values. */
 export function setOwnProperties(properties: Properties): void {
-  const { run, process: life } = findContext()!;
-  const replaced = replacedIn.get(run) ?? new Set();
-  replacedIn.set(run, replaced);
-  ownProperties.set(life!, { ...ownProperties.get(life!), ...properties });
-  for (const name of Object.keys(properties) as Name[]) {
-    if (replaced.has(name)) continue;
-    replaced.add(name);
-    for (const target of new Set([process, realProcess])) run.cleanups.add(replaceProperty(target, name));
-  }
+  Object.assign(findProperties()!, properties);
 }
 
-/** Returns the function that restores it. */
-function replaceProperty(target: NodeJS.Process, name: Name): () => void {
-  const shared: Properties = { [name]: target[name] };
-  const findHolder = (): Properties => {
-    const life = findProcess();
-    const own = life && ownProperties.get(life);
-    return own !== undefined && name in own ? own : shared;
-  };
-  Object.defineProperty(target, name, {
-    get: () => findHolder()[name],
-    set(value: unknown) {
-      findHolder()[name] = value;
-    },
-  });
-  return () => void Object.defineProperty(target, name, { value: shared[name], writable: true });
+function findProperties(): Properties | undefined {
+  const life = findProcess();
+  if (life === undefined) return undefined;
+  if (!ownProperties.has(life)) ownProperties.set(life, createProperties(life));
+  return ownProperties.get(life);
+}
+
+function createProperties({ identity }: VirtualPlatform): Properties {
+  const properties: Properties = {};
+  const copyVariables = (): NodeJS.ProcessEnv => outsideOfRun(() => ({ ...process.env }));
+  defineLazily(properties, "stdin", createInput);
+  // `begin` may set variables for the processes.
+  if (identity !== undefined) defineLazily(properties, "env", () => createVariables(findContext()!, copyVariables()));
+  if (identity?.print !== undefined) {
+    defineLazily(properties, "stdout", () => new OutputStream(1));
+    defineLazily(properties, "stderr", () => new OutputStream(2));
+    defineLazily(properties, "console", createConsole);
+  }
+  return properties;
+}
+
+/** Most lives use few of their properties. */
+function defineLazily(properties: Properties, name: Name, create: () => unknown): void {
+  const set = (value: unknown): unknown => Object.defineProperty(properties, name, { value, writable: true })[name];
+  Object.defineProperty(properties, name, { configurable: true, get: () => set(create()), set });
 }

@@ -97,6 +97,7 @@ function listProcessFences(): Patch[] {
     { target: findBinding("spawn_sync"), names: ["spawn"], handle: halt },
     { target: Worker.prototype, names: ["terminate"], handle: never },
     { target: MessagePort.prototype, names: ["postMessage"], handle: ignore },
+    { target: realProcess, names: ["on", "addListener", "prependListener"], handle: ignore },
     { target: realProcess, names: ["chdir", "execve", "_kill"], handle: halt },
   ];
 }
@@ -146,5 +147,5 @@ const addonHook = createHook({
 /** Gives the callbacks of an addon the context of the present caller. Those that use `MakeCallback` would lose it. */
 export function followAddon(asyncId: number): void {
   addonCallers.set(asyncId, contexts.getStore()!);
-  addonHook.enable();
+  outsideOfRun(() => addonHook.enable());
 }

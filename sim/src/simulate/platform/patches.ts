@@ -37,6 +37,28 @@ export function shadow(target: object, name: string, value: unknown): void {
   Object.defineProperty(target, name, { value, configurable: true, writable: true });
 }
 
+/**
+ * Sends the uses of a property to the object that `findHolder` returns for the caller, if that has such a property.
+ * Returns the function that undoes it.
+ */
+export function divertProperty(target: object, name: string, findHolder: () => object | undefined): () => void {
+  const descriptor = Object.getOwnPropertyDescriptor(target, name);
+  if (descriptor?.configurable !== true) return () => undefined;
+  const shared = Object.defineProperty({}, name, descriptor);
+  const choose = (): object => {
+    const holder = findHolder();
+    return holder !== undefined && name in holder ? holder : shared;
+  };
+  Object.defineProperty(target, name, {
+    get(this: unknown): unknown {
+      const holder = choose();
+      return Reflect.get(holder, name, holder === shared ? this : holder);
+    },
+    set: (value: unknown) => void Reflect.set(choose(), name, value),
+  });
+  return () => void Object.defineProperty(target, name, Object.getOwnPropertyDescriptor(shared, name)!);
+}
+
 function applyPatch(target: object, name: string, handle: Patch["handle"], findCaller: typeof findContext): () => void {
   const original: unknown = Reflect.get(target, name);
   const descriptor = Object.getOwnPropertyDescriptor(target, name);

@@ -10,12 +10,12 @@
  * The simulator has process-wide settings, so the runs of concurrent simulations take turns.
  */
 import { syncBuiltinESMExports } from "node:module";
-import { createTemporalClock, QuorateError, replaceClockOfIntl, TEMPORAL_CLOCKS } from "@quorate/base";
+import { QuorateError, replaceClockOfIntl } from "@quorate/base";
 import { registerSimulator, type Simulation } from "@quorate/server/portable";
 import { keepTraps, type PlatformFunction, setTraps } from "../../world/traps.ts";
 import { RunFiles } from "../files/run-files.ts";
 import { listFilePatches } from "./files/patches.ts";
-import { exhaustBudget, mayGoOn } from "./busy-loops.ts";
+import { exhaustBudget } from "./busy-loops.ts";
 import { findCallSite } from "./call-site.ts";
 import {
   contexts,
@@ -27,6 +27,7 @@ import {
   type VirtualPlatform,
 } from "./context.ts";
 import { isHalted } from "./death.ts";
+import { divertOwnProperties } from "./environment.ts";
 import { EventLoop } from "./event-loop.ts";
 import { identityStandIns, realExitPatch, replacePid } from "./identity.ts";
 import { fenceLeftovers, findLeftoverStandIn } from "./leftovers.ts";
@@ -39,6 +40,9 @@ import { holdDuringImports, listWaitPatches } from "./real-waits.ts";
 import { resourceHook } from "./resources.ts";
 import { seededSources } from "./seeded-sources.ts";
 import { isHandled, strayErrorPatch } from "./stray-errors.ts";
+import { folderPatches } from "./variables.ts";
+import { virtualClocks } from "./virtual-clocks.ts";
+import { divertTimeOrigin, mark, monitorPatches, timelinePatches } from "./virtual-performance.ts";
 import { virtualTimers } from "./virtual-timers.ts";
 import { guardThreads } from "./threads.ts";
 import { guardStoredLookups, promisedLookupPatch } from "./sockets/dns.ts";
@@ -60,7 +64,7 @@ let hasLastingGuards = false;
 /** Replaces for good the functions that libraries store, or import by name. Call this once. */
 export function preparePlatform(): void {
   keepTraps(findLeftoverStandIn);
-  applyPatches([promisedLookupPatch, tlsConnectPatch]);
+  applyPatches([promisedLookupPatch, tlsConnectPatch, ...folderPatches, ...monitorPatches]);
   replaceClockOfIntl(() => findContext() && Date.now());
   listFilePatches();
   syncBuiltinESMExports();
@@ -115,8 +119,10 @@ function replacePlatform(): () => void {
     guardStoredLookups();
   }
   const undos = [
-    applyPatches([...listIoPatches(), ...listWaitPatches(), strayErrorPatch, realExitPatch]),
+    applyPatches([...listIoPatches(), ...listWaitPatches(), ...timelinePatches, strayErrorPatch, realExitPatch]),
     replacePid(),
+    divertOwnProperties(),
+    divertTimeOrigin(),
     setTraps(findStandIn),
     holdDuringImports(),
     () => resourceHook.disable(),
@@ -159,6 +165,7 @@ export function enterPlatform(platform: Omit<VirtualPlatform, "loop">): <T>(run:
   const standIns = {
     ...virtualTimers(loop),
     ...virtualClocks(clock),
+    "performance.mark": mark,
     ...seededSources(random),
     ...identityStandIns(platform.identity),
   };
@@ -174,27 +181,5 @@ export function enterPlatform(platform: Omit<VirtualPlatform, "loop">): <T>(run:
       // Only the steps of a process throw synchronously, and they have no result.
       return undefined as never;
     }
-  };
-}
-
-function virtualClocks(clock: VirtualPlatform["clock"]): Record<string, PlatformFunction> {
-  const read = (ms: number): number => {
-    if (mayGoOn("clock")) return ms;
-    throw new Error("This simulated run has failed, so its time no longer passes.");
-  };
-  const nanoseconds = (): number => Math.floor(read(clock.nowMs()) * 1e6);
-  return {
-    ...Object.fromEntries(
-      TEMPORAL_CLOCKS.map((name) => [`Temporal.Now.${name}`, createTemporalClock(name, () => read(clock.wallMs()))]),
-    ),
-    Date: () => String(new Date()),
-    "Date.now": () => Math.floor(read(clock.wallMs())),
-    "performance.now": () => read(clock.nowMs()),
-    "process.uptime": () => read(clock.nowMs()) / 1000,
-    "process.hrtime.bigint": () => BigInt(nanoseconds()),
-    "process.hrtime"([seconds, rest]: readonly [number, number] = [0, 0]) {
-      const passed = nanoseconds() - seconds * 1e9 - rest;
-      return [Math.floor(passed / 1e9), passed % 1e9];
-    },
   };
 }

@@ -7,6 +7,7 @@
 import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
+import { outsideOfRun } from "./context.ts";
 import type { PrivateFile } from "@quorate/server/portable";
 
 /** `begin` and the invariants share one. */
@@ -23,7 +24,7 @@ export class PrivateFiles {
   }
 
   createFolder(): string {
-    this.#root ??= realpathSync(mkdtempSync(join(tmpdir(), "quorate-run-")));
+    this.#root ??= realpathSync(mkdtempSync(join(outsideOfRun(tmpdir), "quorate-run-")));
     const folder = join(this.#root, String(this.#count++));
     mkdirSync(folder);
     return folder;

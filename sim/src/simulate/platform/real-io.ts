@@ -4,7 +4,7 @@
  * The guards are on prototypes and on Node's native bindings, because a library may have stored the public functions
  * before the simulator was loaded. Three things stay allowed:
  * - Access to files, which `files/` sends to the overlay of the host, or to the real ones.
- * - Writes to standard output and standard error.
+ * - Writes to standard output and standard error (`output.ts`).
  * - What module loaders and test runners do on behalf of a client, such as writing their caches.
  */
 import { ChildProcess } from "node:child_process";
@@ -15,7 +15,8 @@ import { Worker } from "node:worker_threads";
 import { findDistantCallSite } from "./call-site.ts";
 import { outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "./context.ts";
 import { listFilePatches } from "./files/patches.ts";
-import type { Method, Patch, PatchedCall } from "./patches.ts";
+import { listOutputPatches } from "./output.ts";
+import type { Patch } from "./patches.ts";
 import { listDatabaseGuards } from "./real-databases.ts";
 import { findBinding, realProcess } from "./real-process.ts";
 import { listDnsPatches } from "./sockets/dns.ts";
@@ -25,26 +26,24 @@ import { dateHeaderPatch } from "./sockets/http-server.ts";
 import { refuseFeature, USES_NETWORK } from "./sockets/limits.ts";
 import { listNetPatches } from "./sockets/net.ts";
 import { listListenerPatches } from "./real-listeners.ts";
+import { listSubscriptionPatches } from "./subscriptions.ts";
 import { STARTS_PROCESS } from "./threads.ts";
-
-const CONSOLE_METHODS = "debug dir error info log table trace warn".split(" ");
 
 let lastingGuards: readonly Patch[] | undefined;
 
 export function listIoPatches(): readonly Patch[] {
-  lastingGuards ??= [...listNetworkGuards(), ...listProcessGuards(), ...listDatabaseGuards()];
+  lastingGuards ??= [
+    ...listNetworkGuards(),
+    ...listProcessGuards(),
+    ...listDatabaseGuards(),
+    ...listSubscriptionPatches(),
+  ];
   return [
     // These come first, so that they keep the unguarded `write` of a socket.
-    { target: process.stdout, names: ["write"], handle: writeOutput },
-    { target: process.stderr, names: ["write"], handle: writeOutput },
-    // The console of vitest has real timers and connections. That of Jest has none, and prints the line of its caller.
-    {
-      target: process === realProcess ? console : undefined,
-      names: CONSOLE_METHODS,
-      handle: ({ proceed }) => outsideOfRun(proceed),
-    },
+    ...listOutputPatches(),
     ...listFilePatches(),
     ...listFetchPatches(),
+    ...listListenerPatches(),
     ...lastingGuards,
   ];
 }
@@ -73,7 +72,6 @@ function listProcessGuards(): Patch[] {
   return [
     { target: ChildProcess.prototype, names: ["spawn"], handle: refuseIf(STARTS_PROCESS) },
     { target: findBinding("spawn_sync"), names: ["spawn"], handle: refuseIf(STARTS_PROCESS) },
-    ...listListenerPatches(),
     { target: Worker.prototype, names: ["postMessage"], handle: refuseIf("sends to a real thread") },
   ];
 }
@@ -93,18 +91,6 @@ function dropWrite(what: string): Patch["handle"] {
     reportEscape(what, USE_A_FAKE);
     return true;
   };
-}
-
-/** A run must not depend on how fast its output is read. So a write reports no backpressure, and ends in virtual time. */
-function writeOutput({ context, values, proceed }: PatchedCall): boolean {
-  const callback = values.at(-1);
-  if (typeof callback !== "function" || context.process === undefined) {
-    outsideOfRun(proceed);
-    return true;
-  }
-  outsideOfRun(() => proceed(values.slice(0, -1)));
-  queueMicrotask(() => void (callback as Method)(null));
-  return true;
 }
 
 /** Node does not export these classes. This session is over a stream in memory. */

@@ -6,7 +6,9 @@ import { runInThisContext } from "node:vm";
 export const realProcess = runInThisContext("process") as NodeJS.Process;
 
 /** Taken before traps or fake timers replace them. */
-export const realTimers: Pick<typeof timers, "setTimeout" | "clearTimeout" | "setImmediate"> = { ...timers };
+export const realTimers: Pick<typeof timers, "setTimeout" | "clearTimeout" | "setImmediate" | "clearImmediate"> = {
+  ...timers,
+};
 
 let serverCpuSeconds = 0;
 

@@ -114,6 +114,7 @@ export function listWaitPatches(): readonly Patch[] {
     { target: WebAssembly, names: ["compile", "compileStreaming"], handle: awaitComputation },
     { target: WebAssembly, names: ["instantiate", "instantiateStreaming"], handle: awaitComputation },
     { target: MessagePort.prototype, names: ["postMessage"], handle: postMessage },
+    { target: Atomics, names: ["waitAsync"], handle: waitForNotification },
     { target: vitest?.resolvingModules, names: ["add"], handle: awaitVitest },
     // These come last, so that they see a call before it leaves the run.
     ...keyPatches,
@@ -131,6 +132,18 @@ function awaitComputation({ context: { process }, proceed }: PatchedCall): unkno
 function postMessage({ context, proceed }: PatchedCall): unknown {
   if (context.process !== undefined && !findDistantCallSite().isTooling) holdForTurn("a message");
   return proceed();
+}
+
+/** V8's own time limit is real. The abandoned waiter stays, so a later `Atomics.notify` may count it. */
+function waitForNotification({ context: { process }, values, proceed }: PatchedCall): unknown {
+  const ms = Number(values[3]);
+  if (process === undefined || !(ms > 0 && ms < Infinity) || findDistantCallSite().isTooling) return proceed();
+  const wait = proceed(values.slice(0, 3)) as { readonly async: boolean; readonly value: Promise<string> };
+  if (!wait.async) return wait;
+  const { promise, resolve } = Promise.withResolvers<string>();
+  const cancel = process.clock.after(ms, () => resolve("timed-out"));
+  void wait.value.then(resolve).then(cancel);
+  return { async: true, value: promise };
 }
 
 /** Vitest has its own `import()`, which asks another process for each module. */

@@ -4,8 +4,16 @@
  */
 import { type AsyncHook, AsyncResource, asyncWrapProviders, createHook } from "node:async_hooks";
 import type { MessagePort } from "node:worker_threads";
-import { findDistantCallSite } from "./call-site.ts";
-import { findContext, noteTick, reportEscape, type RunScope, USE_A_FAKE, type VirtualPlatform } from "./context.ts";
+import { findDistantCallSite, isCalledFrom } from "./call-site.ts";
+import {
+  atEndOfLife,
+  findContext,
+  noteTick,
+  reportEscape,
+  type RunScope,
+  USE_A_FAKE,
+  type VirtualPlatform,
+} from "./context.ts";
 import { type Method, shadow } from "./patches.ts";
 import { adoptFileResource } from "./files/patches.ts";
 import { Reference } from "./event-loop.ts";
@@ -50,12 +58,18 @@ function adopt(id: number, type: string, resource: object, process: VirtualPlatf
   if (findDistantCallSite().isTooling) return;
   if (type === "Timeout") adoptTimeout(resource as RealTimeout, process, run);
   else if (type === "Immediate") adoptImmediate(resource as RealImmediate, process);
-  // A killed process closes no port, and an open one would keep the test alive.
-  else if (type === "MESSAGEPORT") run.cleanups.add(() => (resource as MessagePort).unref());
+  else if (type === "MESSAGEPORT") adoptPort(resource as MessagePort, run);
   else {
     followAddon(id);
     reportEscape(`waits for a native addon (${type})`, "Call its synchronous form, or use a fake in memory");
   }
+}
+
+function adoptPort(port: MessagePort, run: RunScope): void {
+  // A `BroadcastChannel` would go on to hear the other processes, and those of later runs.
+  if (isCalledFrom("node:internal/worker/io")) atEndOfLife(findContext()!, () => port.close());
+  // A killed process closes no other port, and an open one would keep the test alive.
+  else run.cleanups.add(() => port.unref());
 }
 
 /** The real timer never fires. It remains as the handle that its owner can clear. */

@@ -154,6 +154,7 @@ export class Lives {
       hostname: hostNameOf(program.name ?? `client ${program.steps.client + 1}`),
       pid: PID_BASE + number,
       exit: (code) => this.#exit(life, code),
+      ...(!isClient && { print: (fd, bytes) => story.print(life.name, fd, bytes) }),
       noteHandled(error) {
         const [text] = describeError(error).split("\n");
         story.add("note", life.name, `has handled an uncaught ${text}`).isNotable = true;
@@ -168,6 +169,7 @@ export class Lives {
       identity,
     );
     const { machine } = life;
+    story.output.endLife(life.name);
     if (program.isEntry === true) this.#entryStartsMs.set(life, cluster.time.nowMs);
     machine.terminate = (downMs) => this.#terminate(life, identity, downMs);
     cluster.clients[program.steps.client] = machine;

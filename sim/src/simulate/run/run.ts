@@ -22,7 +22,7 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
     readonly aimed: readonly AimedFault[];
     readonly loadMs: number;
   };
-  readonly story: Pick<Story, "events" | "counts" | "sentCalls" | "sentRequests" | "exchanges" | "tally">;
+  readonly story: Pick<Story, "events" | "counts" | "sentCalls" | "sentRequests" | "exchanges" | "tally" | "output">;
   /** When each aimed fault has struck, from the start of the load. */
   readonly aimedAtMs: readonly number[];
   /** The entries of the option `faults` under which a fault has struck. */
@@ -90,7 +90,7 @@ export async function runApplication(
   );
   if (application.lives.databaseError !== null) throw application.lives.databaseError;
   const { story, draws, lastInvariant, load, hits } = application;
-  const { events, counts, sentCalls, sentRequests, exchanges, tally } = story;
+  const { events, counts, sentCalls, sentRequests, exchanges, tally, output } = story;
   const struckKinds = [...result.faultLines!.keys()].map((index) => schedule[index]!.kind);
   const scheduledNames = plan.names.filter((name) => struckKinds.some((kind) => kind === NAMES[name].scheduledAs));
   const isSkipped = counts.has(COUNTED_IF_USED.skippedRuns);
@@ -104,7 +104,7 @@ export async function runApplication(
       aimed: hits.all.map(({ fault }) => fault),
       loadMs: load.lengthMs,
     },
-    story: { events, counts, sentCalls, sentRequests, exchanges, tally },
+    story: { events, counts, sentCalls, sentRequests, exchanges, tally, output },
     aimedAtMs: hits.all.map(({ atMs }) => atMs),
     struckNames: new Set([...scheduledNames, ...hits.all.flatMap(({ names }) => names)]),
     draws: draws.all,

@@ -31,6 +31,7 @@ export class StoryRecorder extends TraceRecorder {
       (name) => this.#laneOf(name),
       (...event) => this.add(...event),
     );
+    story.output.onLine = (who, text) => this.add("role", this.#laneOf(who)!, { text: `prints ${text}` });
     story.onEvent = (event) => {
       const { kind, who, what, line, result } = event;
       const lane = this.#laneOf(who);

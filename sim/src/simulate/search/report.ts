@@ -41,6 +41,7 @@ export async function describeFailure(
   const lines = [
     `${invariant} in seed ${replay.seed}: ${witness}`,
     ...tellBriefly(story.events, clues.ids).map((line) => `  ${line}`),
+    ...story.output.tell(story.events, clues.ids),
   ];
   if (outcome.story.counts.has(COUNTED_IF_USED.requestsLeftOut))
     lines.push("Shrinking has left out the other requests of the clients, which have failed with ECONNRESET.");

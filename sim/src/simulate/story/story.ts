@@ -4,6 +4,7 @@ import { showTimeSpan } from "../../world/facts/show-time-span.ts";
 import type { VirtualWorld } from "../../world/virtual-world.ts";
 import { CallTally } from "./call-tally.ts";
 import { type Clues, NO_CLUES } from "./clues.ts";
+import { Output } from "./output.ts";
 import { showResult } from "./show-value.ts";
 import type { Exchange } from "./statements/exchange.ts";
 import type { TrafficObserver } from "./traffic.ts";
@@ -99,6 +100,8 @@ export class Story {
   readonly sentRequests: string[] = [];
   /** The statements that have reached a database, in their order. */
   readonly exchanges: Exchange[] = [];
+  /** It is apart from the events, because a repeated run may print other lines, such as its memory use. */
+  readonly output: Output = new Output();
   /** Learns of each event, and again of a call when it ends. */
   onEvent: (event: StoryEvent) => void = () => undefined;
   /** Set only while a trace is recorded, because describing each message would slow down the search. */
@@ -138,6 +141,10 @@ export class Story {
     this.events.push(event);
     this.onEvent(event);
     return event;
+  }
+
+  print(who: string, fd: 1 | 2, bytes: Uint8Array): void {
+    if (!this.isOver) this.output.add(who, fd, bytes, this.nowMs);
   }
 
   remove(event: StoryEvent): void {

@@ -139,12 +139,12 @@ function findAll(events: readonly StoryEvent[], isWanted: (event: StoryEvent) =>
   return [...events.keys()].filter((index) => isWanted(events[index]!));
 }
 
-function fromBothEnds(indexes: readonly number[]): number[] {
-  return takeTurns([indexes.toReversed(), indexes]);
+export function fromBothEnds<T>(items: readonly T[]): T[] {
+  return takeTurns([items.toReversed(), items]);
 }
 
 /** Merges lists round-robin, without duplicates. */
-function takeTurns(lists: readonly (readonly number[])[]): number[] {
-  const ranked = lists.flatMap((list) => list.map((index, rank) => ({ index, rank })));
-  return [...new Set(ranked.sort((one, other) => one.rank - other.rank).map(({ index }) => index))];
+export function takeTurns<T>(lists: readonly (readonly T[])[]): T[] {
+  const ranked = lists.flatMap((list) => list.map((item, rank) => ({ item, rank })));
+  return [...new Set(ranked.sort((one, other) => one.rank - other.rank).map(({ item }) => item))];
 }

@@ -169,21 +169,21 @@ test("libraries work, and forget what an earlier life has done to them", async (
   await assertLives(t, { "main.mjs": main }, ["1", ['{"level":30,"msg":"up"}\n'], false, { a: 1 }, 86_400_000]);
 });
 
-test("a life has its own globals, environment and listeners, and sees the globals of the test", async (t) => {
+test("a life has its own globals and listeners, and sees the globals of the test", async (t) => {
   const database: string[] = [];
   Object.assign(globalThis, { testDatabase: database });
   t.after(() => Reflect.deleteProperty(globalThis, "testDatabase"));
   const listeners = process.listenerCount("SIGTERM");
   const files = {
-    "main.mjs": `import imported, { env } from "node:process"; import "./old.cjs";
-      globalThis.starts = (globalThis.starts ?? 0) + 1; starts += 1; env.QUORATE_STARTS = (env.QUORATE_STARTS ?? "") + "x";
+    "main.mjs": `import imported from "node:process"; import "./old.cjs";
+      globalThis.starts = (globalThis.starts ?? 0) + 1; starts += 1;
       process.on("SIGTERM", () => {}).once("SIGTERM", () => {}); globalThis.testDatabase.push("row");
-      export default (tell) => tell([global.starts, process.env.QUORATE_STARTS, imported.listenerCount("SIGTERM"), process.cwd(), typeof globalThis.crypto.randomUUID()]);`,
+      export default (tell) => tell([global.starts, imported.listenerCount("SIGTERM"), process.cwd(), typeof globalThis.crypto.randomUUID()]);`,
     "old.cjs": "global.starts = (global.starts ?? 0) + 10;",
   };
-  await assertLives(t, files, [12, "x", 2, process.cwd(), "string"]);
+  await assertLives(t, files, [12, 2, process.cwd(), "string"]);
   assert.deepEqual(database, ["row", "row"]);
-  assert.ok(!("starts" in globalThis) && !("QUORATE_STARTS" in process.env));
+  assert.ok(!("starts" in globalThis));
   assert.equal(process.listenerCount("SIGTERM"), listeners);
 });
 

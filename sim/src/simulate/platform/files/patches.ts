@@ -1,14 +1,13 @@
 /** Gives each simulated process the files of its host (`process-files.ts`) through `node:fs`. */
-import { AsyncResource } from "node:async_hooks";
 import fs, { type PathLike } from "node:fs";
 import { attempt } from "../../files/errors.ts";
 import { findFiles, type ProcessFiles } from "./process-files.ts";
 import { ownFs } from "../../files/real-files.ts";
 import { findDistantCallSite, isCalledFrom } from "../call-site.ts";
-import { outsideOfRun, refuse, reportEscape } from "../context.ts";
+import { refuse, reportEscape } from "../context.ts";
 import type { Method, Patch, PatchedCall } from "../patches.ts";
 import { findBinding } from "../real-process.ts";
-import { awaitLoader, holdTime } from "../real-waits.ts";
+import { awaitLoader } from "../real-waits.ts";
 import { callBack, listBindingPatches } from "./binding.ts";
 import { prepareOpendir } from "./directories.ts";
 import { forward, IMPORT_FIRST } from "./forwarders.ts";
@@ -25,7 +24,6 @@ export function listFilePatches(): readonly Patch[] {
   const binding = findBinding("fs");
   hasBinding = binding?.["kUsePromises"] !== undefined;
   patches = [
-    { target: fs, names: ["write", "writev", "fsync"], handle: writeOutputByNumber },
     ...listGuards(),
     ...(hasBinding
       ? [...listBindingPatches(binding!), ...listJobPatches(binding!), ...listBypasses(binding!)]
@@ -86,26 +84,4 @@ function openAsBlob(_files: ProcessFiles, { values: [path, options], proceed }: 
   // Node throws its error for a missing file.
   if (bytes === undefined) return proceed(["", options]);
   return Promise.resolve(new Blob([bytes], options as { type: string }));
-}
-
-function isOutput(file: unknown): boolean {
-  return file === 1 || file === 2;
-}
-
-/** The callback runs even if the process dies first, because other processes may share its logger. */
-function writeOutputByNumber({ context, values, proceed }: PatchedCall): unknown {
-  const callback = values.at(-1);
-  if (!isOutput(values[0]) || typeof callback !== "function") return proceed();
-  if (context.process === undefined) return outsideOfRun(proceed);
-  const release = holdTime("its output");
-  const done = AsyncResource.bind((...results: unknown[]) => {
-    release();
-    (callback as Method)(...results);
-  });
-  try {
-    return outsideOfRun(() => proceed([...values.slice(0, -1), done]));
-  } catch (error) {
-    release();
-    throw error;
-  }
 }
