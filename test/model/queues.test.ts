@@ -62,6 +62,23 @@ class QueuesModel {
     );
   }
 
+  /**
+   * A worker skips a job whose key it knows to be running, which hides whether the log would refuse its claim. Only a worker
+   * that starts can see the job before the claim on its predecessor: its list may be newer than its watch.
+   */
+  async replaceWhileWorkerStarts(caller: Caller, name: string, key: string, passed: number): Promise<void> {
+    const workers = this.#workers;
+    if (!this.#run.hasFaults || workers.active.length > 2) return;
+    const add = (plan: string[]) => this.addWithKey(this.#run.rival, { name, plan, content: null, waitMs: null }, key);
+    if (!workers.active.some((worker) => worker.name === name)) workers.start(caller, name, 1, "alone");
+    await workers.startWithLateWatch(name, passed, async () => {
+      const number = this.#jobs.length;
+      await add(["is slow"]);
+      await workers.awaitAttempt(this.#jobs[number]!.attempts);
+      await add([]);
+    });
+  }
+
   async cancel(caller: Caller, name: string, key: string): Promise<void> {
     const left = () =>
       this.#jobs.filter((job) => job.name === name && job.key === key && job.cancelledMs === undefined);
@@ -307,6 +324,9 @@ testModel("each job runs at least once, and takes effect once", {
   examples: {
     "a handler completes its job and throws": {
       commands: [["add", { name: "mail", plan: ["completes and throws"], content: null, waitMs: null }, false]],
+    },
+    "a new worker lists a job before its watch shows that the key is running": {
+      commands: [["disconnect"], ["replaceWhileWorkerStarts", "mail", "a", 2]],
     },
   },
   conditions: [...QUEUES_TEST.conditions, "worker dies during a job", "worker is cut off during a job"],

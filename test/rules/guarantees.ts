@@ -168,6 +168,18 @@ export const GUARANTEES: readonly Removal[] = [
     test: "test/model/queues.test.ts",
   },
   {
+    guarantee: "Jobs",
+    without: "the log grants a claim while another job with the same key is running",
+    patches: [
+      {
+        file: "packages/sdk/src/recipes/job-worker.ts",
+        anchor: "...claimKeys.map((each) => compare.absent(each)),",
+        replacement: "compare.absent(this.#keys.takenKey(name)),",
+      },
+    ],
+    test: "test/model/queues.test.ts",
+  },
+  {
     guarantee: "Backups",
     without: "a keyed group sends its last snapshot, although writes were acknowledged since",
     patches: [

@@ -55,6 +55,7 @@ const jobKey = fc.constantFrom("a", "a", "a/é");
 export const COMMANDS = {
   add: [5, newJob, fc.boolean()],
   addWithKey: [4, newJob, jobKey],
+  replaceWhileWorkerStarts: [2, name, jobKey, fc.integer({ min: 1, max: 4 })],
   cancel: [3, name, jobKey],
   addWhileRepliesLag: [2, slowJob, fc.constantFrom(400, 400, 1_500)],
   addInTransaction: [3, fc.array(newJob, { minLength: 1, maxLength: 2 }), mostly],

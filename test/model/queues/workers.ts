@@ -4,6 +4,7 @@ import { operation } from "@quorate/kv";
 import { jobQueue } from "@quorate/sdk";
 import { workUntil } from "../harness/conduct.ts";
 import { Caller, type Run } from "../harness/run.ts";
+import { amidBackground } from "../races/amid.ts";
 import {
   assertMayStart,
   assertReported,
@@ -73,6 +74,24 @@ export class Workers {
     if (isDoomed) this.#run.spawn(this.#strike(worker, fate));
   }
 
+  /** Starts a worker, and holds its requests after the first `passed` during `act`. Its watches then lag behind its reads. */
+  async startWithLateWatch(name: string, passed: number, act: () => Promise<void>): Promise<void> {
+    const { world } = this.#run;
+    const host = new Caller(this.#run.connect());
+    const actAndLag = async (): Promise<void> => {
+      await act();
+      const events = world.hold(({ to, frame }) => to === host.client && frame.kind === "event");
+      world.time.after(LAG_MS, () => events.end());
+    };
+    const races = [{ passed, delayed: "request", act: actAndLag }] as const;
+    await amidBackground(this.#run, host.client, races, () => this.start(host, name, 1, "in its caller"));
+  }
+
+  /** Waits briefly for the first of `attempts`. */
+  async awaitAttempt(attempts: readonly Attempt[]): Promise<void> {
+    for (let polls = 0; polls < 30 && attempts.length === 0; polls++) await this.#run.world.sleep(20);
+  }
+
   async stop(worker: Worker): Promise<void> {
     const { world } = this.#run;
     worker.stoppedMs = world.nowMs;
@@ -96,7 +115,7 @@ export class Workers {
   /** Hits a worker while it has a job. */
   async #strike({ host: { client }, attempts }: Worker, fate: string): Promise<void> {
     const { world } = this.#run;
-    for (let polls = 0; polls < 30 && attempts.length === 0; polls++) await world.sleep(20);
+    await this.awaitAttempt(attempts);
     if (attempts.some(isRunning)) this.#run.hit(`worker ${fate} during a job`);
     if (fate === "dies") client.process.end();
     else world.time.after(2 * SHORT_SESSION_MS, world.isolate(client));
