@@ -2,6 +2,9 @@ import { QuorateError } from "@quorate/base";
 import type { At, Caller, Image, MachineDefinition, Reply, SessionLease, StateMachine } from "@quorate/machine";
 import { type KvLimits, kvMachine, type KvShape } from "@quorate/kv";
 
+/** Each check visits the whole state, so a long test has them only at its start. */
+const CHECKED_REVISIONS = 200;
+
 const encoder = new TextEncoder();
 
 export function bytes(text: string): Uint8Array {
@@ -57,7 +60,13 @@ export class LogOfOne {
 
   apply(command: KvShape["command"], session: number = 1): KvShape["result"] {
     this.revision += 1;
-    return this.machine.apply(command, this.at(session));
+    const result = this.machine.apply(command, this.at(session));
+    this.#assertInvariants();
+    return result;
+  }
+
+  #assertInvariants(): void {
+    if (this.revision <= CHECKED_REVISIONS) this.machine.assertInvariants(this);
   }
 
   private at(session: number): At {
@@ -72,6 +81,7 @@ export class LogOfOne {
     this.revision += 1;
     this.logTimeMs = logTimeMs;
     this.machine.advance?.(this.at(0));
+    this.#assertInvariants();
   }
 
   endSession(session: number): void {
@@ -79,6 +89,7 @@ export class LogOfOne {
     this.revision += 1;
     this.liveSessions.delete(session);
     this.machine.sessionEnded?.(session, this.at(session));
+    this.#assertInvariants();
   }
 
   query(query: KvShape["query"]): KvShape["answer"] {

@@ -12,6 +12,7 @@ import {
   type RequestId,
 } from "@quorate/base";
 import {
+  assertStateInvariants,
   type At,
   type Composite,
   encodeBatch,
@@ -165,6 +166,9 @@ export function changed<S extends Shape>(
   };
 }
 
+/** Each check of the invariants visits the whole state, so a long test has them only at its start. */
+const CHECKED_BATCHES = 200;
+
 /** Sends requests to a composite one at a time, as the only client of its log would. */
 export class LogOfMachines {
   composite: Composite;
@@ -189,7 +193,9 @@ export class LogOfMachines {
       this.readDateMs(),
     );
     this.batches.push(bytes);
-    return repliesOf(this.composite, bytes);
+    const replies = repliesOf(this.composite, bytes);
+    if (this.batches.length <= CHECKED_BATCHES) assertStateInvariants(this.composite);
+    return replies;
   }
 
   call(session: number, number: number, machine: string, command: Uint8Array, releasedTo = 0): Settlement {

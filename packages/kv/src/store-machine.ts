@@ -1,6 +1,8 @@
 /** The machine `kv`: one store of keys, with the commands of Quorate's clients and those of etcd's. */
 import { asKnobs, QuorateError } from "@quorate/base";
 import {
+  type CheckedPosition,
+  must,
   addressOf,
   type At,
   type ExtendedDefinition,
@@ -21,6 +23,7 @@ import type { Command, KvShape } from "./machine/command.ts";
 import { coordinatesInKv } from "./machine/coordination.ts";
 import { History } from "./machine/history.ts";
 import { createKvImage, KvRestore } from "./machine/image.ts";
+import { nullIfDeleted } from "./machine/key-state.ts";
 import { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
 import { checkSizes, KV_NAME, KvMachine } from "./machine/machine.ts";
 import { Step } from "./machine/step.ts";
@@ -172,6 +175,22 @@ export class StoreMachine implements StateMachine<StoreShape> {
 
   image(): Image {
     return createKvImage(this.#etcd.step.store, this.#etcd.history, this.#state.freeze());
+  }
+
+  /** Unlike in a keyspace, all keys are in memory, and each change passes through the history. */
+  assertInvariants(position: CheckedPosition): void {
+    const { history, step } = this.#etcd;
+    this.#kv.assertInvariants(position);
+    this.#state.assertInvariants();
+    const lastStates = history.listLastStates();
+    for (const [key, state] of lastStates)
+      must(this.#store.peek(key) === nullIfDeleted(state), "the store has the state after a key's last change", key);
+    for (const { key, modRevision, session, lease } of this.#store.listLoaded()) {
+      must(modRevision <= history.compactedTo || lastStates.has(key), "the history has each uncompacted change", key);
+      must(history.findDeletedState(key) === null, "no key is both present and deleted", key);
+      if (lease !== undefined) must(this.#state.findLease(lease)?.owner === session, "a key ends with its lease", key);
+      else must(session === 0 || step.context.sessionLives(session), "an ephemeral key ends with its session", key);
+    }
   }
 }
 

@@ -1,6 +1,6 @@
 /** What the store keeps for etcd's clients besides keys, and its items in the image. */
 import { compareKeys, createSortedMap, DueKeys, Knob, type SortedMap } from "@quorate/base";
-import type { At } from "@quorate/machine";
+import { mustIndexExactly, type At } from "@quorate/machine";
 import type { ByteReader, ByteWriter } from "../machine/bytes.ts";
 import type { ImportedSpan } from "./messages.ts";
 
@@ -146,6 +146,11 @@ export class EtcdState {
     else if (kind === IMPORT_ITEM) this.#imports.push({ source: reader.readText(), span: [integer(), integer()] });
     else return false;
     return true;
+  }
+
+  assertInvariants(): void {
+    const ends = new Map(Array.from(this.#leases.values(), ({ id, endsAtMs }) => [id, endsAtMs]));
+    mustIndexExactly("the index of leases", this.expiry.from(-Infinity), ends);
   }
 
   #add(lease: Lease): void {

@@ -1,4 +1,5 @@
 import { Knob } from "@quorate/base";
+import { must } from "@quorate/machine";
 import type { ChangeCause } from "./command.ts";
 import { type KeyState, nullIfDeleted, countBytes } from "./key-state.ts";
 
@@ -169,6 +170,26 @@ export class Changes {
     // counted again.
     if (oldestRevision === 0) this.#lastRevision = 0;
     return state;
+  }
+
+  /** Yields the state after each change, oldest first, and the state before it as the history has recorded that. */
+  *states(): Generator<readonly [state: KeyState, previous: KeyState | null], void, undefined> {
+    for (const [place, { states, previousStates }] of this.#chunks.entries())
+      for (let index = place === 0 ? this.#dropped : 0; index < states.length; index++)
+        yield [states[index]!, previousStates[index] ?? null];
+  }
+
+  assertInvariants(): void {
+    let [bytes, replacedBytes, revisions, lastRevision] = [0, 0, 0, 0];
+    for (const [state, previous] of this.states()) {
+      must(state.modRevision >= lastRevision, "the history is in the order of revisions", state.modRevision);
+      if (state.modRevision > lastRevision) revisions += 1;
+      lastRevision = state.modRevision;
+      bytes += countBytes(state);
+      replacedBytes += previous?.value.length ?? 0;
+    }
+    must(this.#revisions === revisions && this.#lastRevision === lastRevision, "the history counts its revisions");
+    must(this.bytes === bytes && this.replacedBytes === replacedBytes, "the history counts the bytes of its changes");
   }
 
   /**

@@ -1,4 +1,5 @@
 import { compareKeys, createSortedMap, type SortedMap } from "@quorate/base";
+import { must } from "@quorate/machine";
 import { Changes, type ChangesView, type RevisionRecord } from "./changes.ts";
 import type { ChangeCause } from "./command.ts";
 import type { KeyState } from "./key-state.ts";
@@ -181,6 +182,28 @@ export class History {
   /** Returns a view of the present history. The view stays the same when the history changes. */
   freeze(): ChangesView {
     return this.#changes.view();
+  }
+
+  /** Returns the state after the last recorded change of each key. */
+  listLastStates(): Map<string, KeyState> {
+    return new Map(Array.from(this.#changes.states(), ([state]) => [state.key, state]));
+  }
+
+  assertInvariants(): void {
+    this.#changes.assertInvariants();
+    must(this.#compactedTo <= this.#lastRevision, "the history is not compacted beyond its last revision");
+    const deletes = new Set<KeyState>();
+    for (const [state, previous] of this.#changes.states()) {
+      const { key, modRevision, before } = state;
+      must(modRevision <= this.#lastRevision, "no change is newer than the last revision", key);
+      must(before === previous, "a state links to its predecessor for as long as the history has it", key);
+      must((before?.modRevision ?? 0) <= modRevision, "the links of a key lead to older states", key);
+      if (state.version === 0) deletes.add(state);
+    }
+    for (const [key, state] of this.#deleted.entries())
+      must(deletes.has(state), "a deleted key is forgotten when its delete is dropped", key);
+    for (const [key, state] of this.listLastStates())
+      must(state.version > 0 || this.#deleted.get(key) === state, "a read of the past finds each deleted key", key);
   }
 
   #append(state: KeyState, cause: ChangeCause, logTimeMs: number): void {

@@ -12,6 +12,10 @@ const FNV_PRIME = 0x0100_0193;
 export class KeyIndex<V> {
   readonly #maps: readonly Map<string, V>[] = Array.from({ length: 2 ** HASH_BITS }, () => new Map<string, V>());
 
+  get size(): number {
+    return this.#maps.reduce((sum, { size }) => sum + size, 0);
+  }
+
   get(key: string): V | undefined {
     return this.#selectMap(key).get(key);
   }

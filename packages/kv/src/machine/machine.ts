@@ -1,5 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import {
+  type CheckedPosition,
+  must,
   type At,
   type Image,
   type MachineContext,
@@ -166,6 +168,19 @@ export class KvMachine implements StateMachine<KvShape> {
 
   image(): Image {
     return createKvImage(this.#store, this.#history);
+  }
+
+  /** Those that hold for `kv` and for the keyspaces. */
+  assertInvariants({ revision }: CheckedPosition): void {
+    const { lastRevision } = this.#history;
+    this.#step.assertInvariants();
+    this.#store.assertInvariants();
+    this.#history.assertInvariants();
+    this.#queues.assertInvariants();
+    must(lastRevision <= revision, "the store has no revision that the log has not reached");
+    // `Store.freeze` relies on this. A step that is not rolled back completely breaks it.
+    for (const { key, modRevision } of this.#store.listLoaded())
+      must(modRevision <= lastRevision, "no key is newer than the last revision", key);
   }
 
   #compact(revision: number, at: At): void {

@@ -1,4 +1,4 @@
-import type { At, MachineContext } from "@quorate/machine";
+import { must, type At, type MachineContext } from "@quorate/machine";
 import { type Refused, refused } from "./command.ts";
 import type { History } from "./history.ts";
 import { createDeletedState, type KeyState, nullIfDeleted, countBytes } from "./key-state.ts";
@@ -176,6 +176,10 @@ export class Step {
     for (const state of changedStates)
       if (isUnchanged(state)) return changedStates.filter((each) => !isUnchanged(each));
     return changedStates;
+  }
+
+  assertInvariants(): void {
+    must(this.#changedStates.length + this.#changeIndexes.size === 0, "each step has ended or was rolled back");
   }
 
   #findRefusal(index: number, present: KeyState | null, next: KeyState): Refused | null {

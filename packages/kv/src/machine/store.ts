@@ -1,5 +1,5 @@
 import { compareKeys, createSortedMap, DueKeys, type SortedMap } from "@quorate/base";
-import { type DueTable, RowTable } from "@quorate/machine";
+import { must, mustIndexExactly, type DueTable, RowTable } from "@quorate/machine";
 import { KeyIndex } from "./key-index.ts";
 import { decodeKeyRow, encodeKeyRow } from "./key-row.ts";
 import { type KeyState, countBytes } from "./key-state.ts";
@@ -155,6 +155,52 @@ export class Store {
     const frozen: FrozenStore = new FrozenStore(this.#ordered.clone(), revision, () => this.#frozen.delete(frozen));
     this.#frozen.add(frozen);
     return frozen;
+  }
+
+  /** Like `get` for the keys in memory, but does not count as a use of the key. */
+  peek(key: string): KeyState | null {
+    return this.#index.get(key)?.state ?? null;
+  }
+
+  /** Returns the states in memory, in no order. */
+  listLoaded(): KeyState[] {
+    return [...this.#sorted.values(), ...this.#unsorted].map(({ state }) => state);
+  }
+
+  assertInvariants(): void {
+    const states = this.listLoaded();
+    let [bytes, ownedCount] = [0, 0];
+    for (const state of states) {
+      const { key, version, createRevision, modRevision, session } = state;
+      must(this.peek(key) === state, "the lookup and the order of keys have the same states", key);
+      must(version > 0, "only the history has the state of a delete", key);
+      must(createRevision <= modRevision, "a key does not change before it is created", key);
+      must(session === 0 || this.#bySession.get(session)?.has(key) === true, "a session lists each of its keys", key);
+      bytes += countBytes(state);
+      if (session !== 0) ownedCount += 1;
+    }
+    must(this.#index.size === states.length, "the lookup and the order have the same number of keys");
+    for (const [session, keys] of this.#bySession) {
+      must(keys.size > 0, "a session without keys has no list", session);
+      ownedCount -= keys.size;
+    }
+    must(ownedCount === 0, "a session lists only its own keys");
+    must(this.#bytes === bytes + this.#bytesOnDisk, "the store counts the bytes of its keys");
+    const isWhole = this.rows?.isWhole ?? true;
+    must(!isWhole || (this.#size === states.length && this.#bytesOnDisk === 0), "the store counts its keys");
+    this.#assertExpiries(states, isWhole);
+  }
+
+  #assertExpiries(states: readonly KeyState[], hasAllKeys: boolean): void {
+    const { expiry } = this;
+    const entries = expiry instanceof DueKeys ? expiry.from(-Infinity) : expiry.listLoaded();
+    const expiring = new Map(
+      states.filter((each) => each.expiresAtMs !== 0).map((each) => [each.key, each.expiresAtMs]),
+    );
+    if (hasAllKeys && (expiry instanceof DueKeys || expiry.rows.isWhole))
+      return mustIndexExactly("the index of TTLs", entries, expiring);
+    for (const [atMs, key] of entries)
+      must(this.peek(key) === null || expiring.get(key) === atMs, "a key is due only at its present expiry", key);
   }
 
   #createRows(): RowTable {

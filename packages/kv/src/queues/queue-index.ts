@@ -9,6 +9,7 @@
  * 3. The index of a small queue is dropped after each query, so that writes to it cost nothing here.
  */
 import { compareKeys, createSortedMap, DueKeys, Knob, type SortedMap } from "@quorate/base";
+import { must, mustIndexExactly } from "@quorate/machine";
 import { FLAG_KEYS_ONLY, type QueueQuery, type RangeDone } from "../machine/command.ts";
 import type { KeyState } from "../machine/key-state.ts";
 import type { KvLimits } from "../machine/limits.ts";
@@ -48,6 +49,10 @@ export class QueueIndexes {
       index?.update(key);
       if (version === 0 && index?.hasNoJobs() === true) this.#byQueue.delete(queue);
     }
+  }
+
+  assertInvariants(): void {
+    for (const index of this.#byQueue.values()) index.assertInvariants();
   }
 }
 
@@ -108,6 +113,25 @@ class QueueIndex {
 
   *marks(): Generator<KeyState> {
     for (const [, key] of this.#marks.from(-Infinity)) yield this.#store.get(key)!;
+  }
+
+  assertInvariants(): void {
+    mustIndexExactly("the index of due marks", this.#marks.from(-Infinity), this.#datesByMark);
+    if (this.#builtTo !== null) return;
+    const [store, keys] = [this.#store, this.#keys];
+    let [freeCount, markCount] = [0, 0];
+    for (const { key, value } of store.listLoaded()) {
+      if (key.startsWith(keys.jobsPrefix) && store.peek(keys.takenKey(keys.nameOf(key))) === null) {
+        must(this.#free.get(key) === true, "the index of a queue has each free job", key);
+        freeCount += 1;
+      }
+      const dateMs = key.startsWith(this.#takenPrefix) ? dueDateIn(value) : null;
+      if (dateMs === null) continue;
+      must(this.#datesByMark.get(key) === dateMs, "the index of a queue has the date of each due mark", key);
+      markCount += 1;
+    }
+    const hasNoOthers = this.#free.size === freeCount && this.#datesByMark.size === markCount;
+    must(hasNoOthers, "the index of a queue has only its free jobs and its due marks", keys.queue);
   }
 
   #statesUnder(prefix: string, after: string): Generator<KeyState, void, undefined> {

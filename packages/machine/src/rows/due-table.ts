@@ -58,6 +58,11 @@ export class DueTable {
     return Infinity;
   }
 
+  /** Yields the keys that are in memory, earliest first. */
+  *listLoaded(): Generator<DueKey> {
+    for (const [row, atMs] of this.#due.entries()) yield [atMs, row.slice(TIME_LENGTH)];
+  }
+
   /** Yields the keys, earliest first. */
   *list(isSkipped?: (key: string) => boolean): Generator<DueKey> {
     for (let from: string | null = ""; from !== null; this.rows.loadMore(HEAD_ROWS.value)) {

@@ -1,5 +1,6 @@
 import { compareKeys, createSortedMap, Knob, type SortedMap } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
+import { must } from "../contract/invariants.ts";
 import { DeadSpans } from "./dead-spans.ts";
 import { countRow, encodeRowKey, noRows, type RowTotals } from "./row-bytes.ts";
 import type { FrozenRows, FrozenTable, Row, RowFiles, RowOrTombstone } from "./stored-rows.ts";
@@ -285,6 +286,8 @@ export class RowTable {
 
   /** Makes a whole table forget its files, so that the next checkpoint writes all rows. */
   detach(): void {
+    // No step calls this. Without the assertion, the next checkpoint would lose the rows that only the files have.
+    must(this.isWhole, "only a table with all rows in memory forgets its files", this.name);
     this.#files = null;
     this.#changed = null;
     this.#unchanged = noRows();
@@ -357,6 +360,23 @@ export class RowTable {
       this.#deadSpans?.exclude(key);
     }
     return rows.length;
+  }
+
+  assertInvariants(): void {
+    const { name } = this;
+    must(this.isWhole || this.#files !== null, "the rows that memory lacks are in files", name);
+    must(this.#files === null || this.#changed !== null, "a table with files tracks its changes", name);
+    must(this.#savedEpoch < this.#epoch, "the files lack the changes of the present epoch", name);
+    for (const [key, epoch] of this.#changed?.entries() ?? []) {
+      const awaitsMark = this.#markFrom !== null && key >= this.#markFrom;
+      must(epoch > this.#savedEpoch || awaitsMark, "a saved row counts as changed only until `markSaved` passes", key);
+    }
+    const { count, bytes } = this.#unchanged;
+    must(count >= 0 && bytes >= 0, "the totals of the unchanged rows are not negative", name);
+    if (!this.isWhole) return;
+    let unchangedCount = 0;
+    for (const key of this.memory.keys().keys()) if (this.#changed !== null && !this.#hasChanged(key)) unchangedCount++;
+    must(count === unchangedCount, "each row is either marked as changed or counted as unchanged", name);
   }
 
   #hasChanged(key: string): boolean {

@@ -21,6 +21,7 @@ import {
   unpackBytes,
 } from "@quorate/base";
 import { type FirstCall, type FirstCalls, KEYS_KEPT_MS } from "../contract/idempotent-call.ts";
+import { type CheckedPosition, must } from "../contract/invariants.ts";
 
 /** A lookup then asks at most five maps, and expired calls add at most a quarter to the memory. Replays depend on it. */
 const GENERATION_MS = KEYS_KEPT_MS / 4;
@@ -85,6 +86,17 @@ export class FirstCallTable {
       this.#restoring = null;
     }
     return this.#restoring === null;
+  }
+
+  assertInvariants({ logTimeMs }: CheckedPosition): void {
+    let earlierDueMs = -Infinity;
+    for (const { firstDueMs, lastDueMs, calls } of this.#generations) {
+      must(calls.size > 0, "no generation of idempotency keys is empty");
+      must(earlierDueMs < firstDueMs && firstDueMs <= lastDueMs, "the generations are in the order of their due times");
+      must(lastDueMs < firstDueMs + GENERATION_MS, "the calls of a generation are due within its span");
+      must(lastDueMs > logTimeMs, "a generation is dropped once all its calls are due");
+      earlierDueMs = lastDueMs;
+    }
   }
 
   #find(packedKey: string, logTimeMs: number): FirstCall | undefined {

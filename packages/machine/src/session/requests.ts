@@ -1,5 +1,6 @@
 import { IdMap } from "@quorate/base";
 import type { Settlement } from "../contract/composite.ts";
+import { type CheckedPosition, must } from "../contract/invariants.ts";
 import { SETTLEMENT_OVERHEAD_BYTES } from "./limits.ts";
 
 /**
@@ -74,6 +75,18 @@ export class SessionRequests {
     copy.#lastOverloaded = this.#lastOverloaded;
     copy.#settlements = this.#settlements.copy();
     return copy;
+  }
+
+  assertInvariants(session: number, position: CheckedPosition): void {
+    let [bytes, hasRefusal] = [0, false];
+    for (const [number, settlement] of this.#settlements.entries()) {
+      must(number > this.releasedTo, "a session keeps no result that its client has released", session);
+      must(settlement.revision <= position.revision, "a stored result is of a past revision", session);
+      bytes += settlement.bytes.length + SETTLEMENT_OVERHEAD_BYTES;
+      hasRefusal ||= settlement.error === "OVERLOADED";
+    }
+    must(this.bytesKept === bytes, "a session counts the bytes of its results", session);
+    must(this.hasUnreleasedRefusal === hasRefusal, "a session knows whether it stores a refusal", session);
   }
 
   #delete(number: number): void {

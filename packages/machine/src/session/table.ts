@@ -1,5 +1,6 @@
 import { ExpiryQueue } from "@quorate/base";
 import type { Settlement } from "../contract/composite.ts";
+import { type CheckedPosition, must } from "../contract/invariants.ts";
 import type { SettleResult } from "./command.ts";
 import type { SessionLimits } from "./limits.ts";
 import { SessionRequests } from "./requests.ts";
@@ -208,6 +209,22 @@ export class SessionTable {
   freeze(): readonly Session[] {
     this.#generation++;
     return [...this.#sessions.values()];
+  }
+
+  assertInvariants(position: CheckedPosition): void {
+    let [lastId, resultBytes, earliestMs] = [0, 0, Infinity];
+    for (const { id, nonce, ttlMs, openedMs, renewedMs, requests } of this.#sessions.values()) {
+      must(lastId < id && id <= position.revision, "the ids of sessions are past revisions, in ascending order", id);
+      must(this.#byNonce.get(nonce) === id, "a copy of an opening request finds its session", id);
+      must(openedMs <= renewedMs && renewedMs <= position.logTimeMs, "a session was renewed within its life", id);
+      requests.assertInvariants(id, position);
+      lastId = id;
+      resultBytes += requests.bytesKept;
+      earliestMs = Math.min(earliestMs, renewedMs + ttlMs);
+    }
+    must(this.#byNonce.size === this.#sessions.size, "only living sessions have a nonce");
+    must(this.resultBytesTotal === resultBytes, "the total of unreleased bytes is the sum over all sessions");
+    must(this.dueMs() === earliestMs, "the table is due when its first session expires");
   }
 
   #remove(id: number): void {

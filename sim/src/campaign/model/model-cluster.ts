@@ -34,6 +34,7 @@ import { RelayLedger } from "./relay-ledger.ts";
 import { ShortStacks } from "./short-stacks.ts";
 import type { SimulatedClient } from "./simulated-client.ts";
 import { TokensFile, usesTokens } from "../../world/tokens-file.ts";
+import { StateChecks } from "../invariants/state-checks.ts";
 
 /** It is small, so that slow readers cause back pressure. */
 const BUFFER_BYTES = 32 * 1024;
@@ -107,6 +108,7 @@ export class ModelCluster extends VirtualCluster {
     const mainObservers = forcesLocks ? [this.catalog, forced] : [this.catalog];
     for (let group = MAIN_GROUP; group <= config.groups; group++)
       this.addGroup(new ModelGroup(this, group, group === MAIN_GROUP ? mainObservers : []));
+    if (isChecked) this.observe(new StateChecks(this.report));
     for (const observer of observers) this.observe(observer);
     // If a clock has drifted beyond the bound, clients may wrongly believe that they hold a lock.
     // This is not reported as a violation. The checks of the log still report violations.

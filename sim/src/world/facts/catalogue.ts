@@ -22,6 +22,7 @@ export const INVARIANTS = {
   D7: "A group applies commands only for keys that it owns.",
   D8: "No replica skips a step that another one has applied.",
   D9: "A replica that has computed a wrong state or result is repaired from the majority.",
+  D10: "The counters, indexes and history of the store, the keyspaces and the sessions agree with their contents.",
   E1: "A snapshot has the state at the slot where it was begun, and restoring it yields exactly that state.",
   E2: "The log is trimmed only up to a complete, durable snapshot.",
   E3: "After installing a snapshot, a replica continues with the next slot.",
@@ -201,6 +202,21 @@ export const INVARIANTS = {
 
 /** The id of one of the {@link INVARIANTS}. */
 export type InvariantId = keyof typeof INVARIANTS;
+
+/** `time`: the cluster was slow, stuck or wasteful, but has given no wrong answer and lost nothing. */
+export type InvariantClass = "safety" | "time";
+
+/** The invariants that only bound time or work. One that also forbids a wrong result or a loss does not belong here. */
+const TIME_BOUNDS: ReadonlySet<InvariantId> = new Set([
+  ...(["K1", "K2", "K3", "K4", "K5", "K6", "K7", "K8", "K9", "K10", "K11", "K12"] as const),
+  ...(["K13", "K14", "K15", "K16", "K17", "K18", "K20", "K21", "K22", "K23"] as const),
+  ...(["N4", "P3", "P4", "P5", "P7", "Q4", "R6", "R7", "U12", "V4", "W2", "W3", "W4"] as const),
+  ...(["Y6", "Y13", "Z1", "Z2"] as const),
+]);
+
+export function classOf(invariant: InvariantId): InvariantClass {
+  return TIME_BOUNDS.has(invariant) ? "time" : "safety";
+}
 
 /** The first violation of an invariant in a run. */
 export interface Violation {

@@ -10,6 +10,7 @@ import { Scene } from "./scene.ts";
  * of runs and histories.
  */
 const ELSEWHERE = [
+  "D10",
   "D8",
   "D9",
   "G10",

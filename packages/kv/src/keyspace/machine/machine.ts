@@ -1,5 +1,6 @@
 import { asKnobs, INNER_WORDS } from "@quorate/base";
 import {
+  type CheckedPosition,
   type At,
   type Draft,
   DueTable,
@@ -371,6 +372,10 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     const departure = { revision, logTimeMs, from, end, group: forward.group, importRevision: forward.revision };
     this.#history.recordDeparture(departure);
     for (const watcher of this.#watchers) watcher.handleDeparture(departure);
+  }
+
+  assertInvariants(position: CheckedPosition): void {
+    this.#kv.assertInvariants(position);
   }
 
   #statesIn(span: Span): Iterable<KeyState> {

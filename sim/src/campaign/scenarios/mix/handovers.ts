@@ -11,6 +11,7 @@ import { commandsOf, timelineOf } from "../../../world/state/value.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { Random } from "../../../world/facts/random.ts";
 import type { ScenarioRun } from "../scenario.ts";
+import { StateChecks } from "../../invariants/state-checks.ts";
 import { findSliceLoss, type MovedSlice } from "./moved-slice.ts";
 import { findLoss, judge, viewOf } from "./state-view.ts";
 
@@ -64,6 +65,7 @@ export class Handovers extends IgnoringObserver {
     this.#cluster = cluster;
     this.#random = run.random("twins");
     cluster.observe(this);
+    cluster.observe(new StateChecks((invariant, witness) => run.fail(invariant, witness)));
   }
 
   /** Must be called before logs may go back. */
