@@ -10,6 +10,7 @@ import { testModel } from "./harness/test-model.ts";
 import { isRunning, type Job, type Retry, TOO_LATE } from "./queues/attempts.ts";
 import { ATTEMPTS_MAX, COMMANDS, definitions, QUEUES, senders } from "./queues/commands.ts";
 import { Workers } from "./queues/workers.ts";
+import { assertInTime } from "./harness/time-bounds.ts";
 
 const app = loadApp({ ...definitions, senders });
 const ON_PURPOSE = /on purpose/u;
@@ -226,7 +227,7 @@ class QueuesModel {
       const busy = await Promise.all(QUEUES.map((name) => this.#isBusy(caller, name)));
       if (!busy.includes(true)) return;
       const lastMs = Math.max(beganMs, ...this.#jobs.map(({ attempts }) => attempts.at(-1)?.startMs ?? 0));
-      assert.ok(world.nowMs < lastMs + STANDSTILL_MS, `${QUEUES[busy.indexOf(true)]} stands still`);
+      assertInTime(world.nowMs < lastMs + STANDSTILL_MS, `${QUEUES[busy.indexOf(true)]} stands still`);
     }
   }
 

@@ -3,6 +3,7 @@ import * as fc from "fast-check";
 import { type Conduct, CONDUCTS, workUntil } from "./harness/conduct.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
+import { assertInTime } from "./harness/time-bounds.ts";
 
 const MINUTE_MS = 60_000;
 /** A calendar has its times at the minutes since 1970 that leave the rest `at` when divided by `every`. */
@@ -161,7 +162,7 @@ class SchedulesModel {
       await world.sleep(SOON_MS);
       const last = findLast();
       const dueMs = last === undefined ? Infinity : nextTime(calendar, this.#dateAt(last.startMs));
-      assert.ok(dueMs > this.#dateAt(world.nowMs - SOON_MS), `${name} is overdue`);
+      assertInTime(dueMs > this.#dateAt(world.nowMs - SOON_MS), `${name} is overdue`);
       await this.#assertRunsOnce(rivalOf(calendar) ?? calendar);
       this.#assertEachRunWasDue(name);
     }

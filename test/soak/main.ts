@@ -3,15 +3,17 @@
  * which `--programs` sets, and then uses what is left of its share of `--for`. `--seed` and `--jobs` apply to all parts too, and the
  * other options go to `npm run sim`.
  *
- * No failure ends the soak. All are listed at its end, and only they make it fail. The rare conditions that never held
- * are listed too.
+ * No failure ends the soak. All are listed at its end, violations of safety apart from missed bounds of time, and only they
+ * make it fail. The rare conditions that never held are listed too.
  */
 import { spawnSync, type StdioOptions } from "node:child_process";
+import { describeFindings } from "../../sim/src/campaign/findings.ts";
 import { ROOT } from "../runner/find.ts";
 import { findModels } from "./find-models.ts";
 import { soakModels } from "./models.ts";
 import { planSoak } from "./plan.ts";
 import { soakProperties } from "./properties.ts";
+import { soakSimulator } from "./simulator.ts";
 import { Turns } from "./turns.ts";
 
 const WRONG_USAGE = 2;
@@ -39,9 +41,7 @@ const turns = new Turns(firstSeed, jobs);
 const simulatorArgs = (seed: number): string[] => ["soak", ...simulatorWords, "--seed", String(seed)];
 
 function simulate(seed: number, ...limit: string[]): void {
-  const args = [...simulatorArgs(seed), ...limit];
-  if (runScript("sim", args) !== 0)
-    turns.addFailure(`npm run sim -- ${args.join(" ")}`, "its violations are listed above");
+  soakSimulator(turns, [...simulatorArgs(seed), ...limit], (args) => runScript("sim", args));
 }
 
 const seedWords = words.some((word) => /^--seed\b/u.test(word)) ? [] : ["--seed", firstSeed];
@@ -64,5 +64,7 @@ const secondsLeft = Math.ceil((endMsOf("simulator") - performance.now()) / 1000)
 if (secondsLeft > 0) simulate(firstSeed + quotas.simulator, "--for", `${secondsLeft}s`);
 
 const hasPassed = turns.failures.length === 0;
-console.log([...summary, ...turns.failures, `${hasPassed ? "Passed" : "Failed"}: ${repetition}`].join("\n"));
+console.log(
+  [...summary, ...describeFindings(turns.failures), `${hasPassed ? "Passed" : "Failed"}: ${repetition}`].join("\n"),
+);
 process.exitCode = hasPassed ? 0 : 1;

@@ -90,9 +90,9 @@ async function runTurn(turns: Turns, world: WorldName, file: ModelFile, limits: 
 
   const reports = lines.map((line) => JSON.parse(line) as Report);
   const failures = reports.flatMap((report) => report.failures);
-  for (const { seed, error } of failures) {
+  for (const { seed, kind, error } of failures) {
     const repetition = `MODEL_WORLD=${world} QUORATE_SEED=${seed} MODEL_RUNS=1 npm test -- ${file.path}`;
-    turns.addFailure(repetition, error.split("\n")[0]!);
+    turns.addFailure(repetition, error.split("\n")[0]!, kind);
   }
   const isExplained = hasPassed || failures.length > 0;
   if (!isExplained || reports.length < file.modelCount) turns.addFailure(command, "its process failed: see above");

@@ -45,5 +45,6 @@ test("a model whose process dies fails the soak, instead of being repeated for e
   const turns = new Turns(1, 1);
   turns.run = async () => ({ command: "", hasPassed: false });
   assert.deepEqual(await soakModels(turns, MODELS, "cluster", 3, 0), []);
-  assert.match(turns.failures[0]!, /its process failed/u);
+  assert.equal(turns.failures[0]!.kind, "other");
+  assert.match(turns.failures[0]!.what, /its process failed/u);
 });

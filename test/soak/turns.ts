@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
+import type { Finding } from "../../sim/src/campaign/findings.ts";
 import { ROOT } from "../runner/find.ts";
 
 /** A turn of a model uses consecutive seeds, but fewer than this. */
@@ -18,7 +19,7 @@ export class Turns {
   /** The number of turns that run at a time. */
   readonly jobs: number;
   readonly firstSeed: number;
-  readonly failures: string[] = [];
+  readonly failures: Finding[] = [];
   #nextSeed: number;
 
   constructor(firstSeed: number, jobs: number) {
@@ -27,8 +28,8 @@ export class Turns {
     this.#nextSeed = firstSeed;
   }
 
-  addFailure(command: string, why: string): void {
-    this.failures.push(`FAILED: ${command}\n  ${why}`);
+  addFailure(command: string, what: string, kind: Finding["kind"] = "other"): void {
+    this.failures.push({ kind, what, command });
   }
 
   /** Calls `work` once for each job, and waits for all. */

@@ -8,11 +8,15 @@
  *   rare condition. With `--replay`: the run differed from the saved one.
  * - 2: wrong usage, or a file that cannot be replayed.
  */
+import { writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { durationMs } from "@quorate/base";
 import { type CampaignOptions, type CampaignResult, runCampaign, type Share } from "./campaign.ts";
+import { describeFindings, type Finding } from "./findings.ts";
 import { createSharedSteering, endWithParent, runShares, sendToParent } from "./shares.ts";
 import { describeWork, findUnreached } from "./work.ts";
+import { classOf } from "../world/facts/catalogue.ts";
 import { WORK_PREFIX } from "../world/facts/coverage.ts";
 import { FAULT_KINDS, type FaultKind } from "../world/facts/fault.ts";
 import { AIMS } from "./faults/aims.ts";
@@ -21,6 +25,7 @@ import { ReproError } from "../search/read-repro.ts";
 import { readSavedRun } from "./report/read-saved-run.ts";
 import { replayRepro } from "./report/replay-repro.ts";
 import { NOT_STRUCK } from "../search/trace-recorder.ts";
+import type { RecordedFailure } from "./report/record-failure.ts";
 import type { Repro } from "../search/repro.ts";
 import { writeFailure } from "../search/write-failure.ts";
 import { type PlantedBug, PLANTED_BUGS, type RunConfig } from "./facts/config.ts";
@@ -45,6 +50,7 @@ const USAGE = `npm run sim -- [soak] [options]
   --shrink N        maximum number of runs for shrinking a failure (default 400; 0: no shrinking)
   --out FOLDER      folder for repro-….json, trace-….txt, trace-….html and shiviz-….log (default: the current one)
   --json            prints the result as JSON in the last line
+  --findings FILE   writes the failures to this file as JSON, each with its class and the command that repeats it
   --replay FILE     replays a saved run, which must end as before; if another release saved it and it passes, the other options run a search`;
 
 const FLAGS = {
@@ -63,6 +69,7 @@ const FLAGS = {
   shrink: { type: "string", default: "400" },
   out: { type: "string", default: "." },
   json: { type: "boolean", default: false },
+  findings: { type: "string" },
   replay: { type: "string" },
   help: { type: "boolean", default: false },
   scenario: { type: "string" },
@@ -142,6 +149,28 @@ function showRepro({ invariant, sentence, witness, seed, faultList, config }: Re
   return `seed ${seed}: ${invariant}: ${sentence}\n  ${witness}\nFaults:\n${faults}${rare.join("")}`;
 }
 
+/** Prints and saves a failure. */
+function reportFailure(folder: string, { failure, shrinkRuns, minimal }: RecordedFailure): Finding {
+  console.log(showRepro(failure));
+  const files = writeFailure(folder, failure);
+  const how = `after ${shrinkRuns} runs${minimal ? ": every remaining fault is necessary" : ""}`;
+  console.log(`Shrunk ${how}. Saved as\n${files.map((file) => `  ${file}`).join("\n")}`);
+  console.log("To pin this run, copy the first file to test/sim/pins.\n");
+  const { seed, invariant, witness } = failure;
+  const what = `seed ${seed}: ${invariant}: ${witness.split("\n")[0]}`;
+  return { kind: classOf(invariant), what, command: `npm run sim -- --replay ${resolve(files[0]!)}` };
+}
+
+function describeDivergence({ divergedRuns }: CampaignResult, words: readonly string[]): Finding {
+  const what = `L1: ${divergedRuns} runs differed when they were repeated`;
+  return { kind: "other", what, command: `npm run sim -- ${omitOption(words, "--findings").join(" ")}` };
+}
+
+/** Removes an option and its value. */
+function omitOption(words: readonly string[], option: string): readonly string[] {
+  return words.filter((word, index) => !word.startsWith(option) && words[index - 1] !== option);
+}
+
 function parseScenario(
   words: readonly string[],
   scenario?: string,
@@ -194,8 +223,7 @@ async function main(words: readonly string[]): Promise<number> {
     return 0;
   }
   if (values.replay === undefined) return search(words);
-  const others = words.filter((word, index) => !word.startsWith("--replay") && words[index - 1] !== "--replay");
-  return replay(values.replay, others);
+  return replay(values.replay, omitOption(words, "--replay"));
 }
 
 async function search(words: readonly string[]): Promise<number> {
@@ -204,6 +232,8 @@ async function search(words: readonly string[]): Promise<number> {
   if (positionals.length > (isSoak ? 1 : 0))
     throw new UsageError(`"${positionals.at(-1)}" is not a command; the only one is "soak"`);
   const forText = values.for ?? (isSoak && values.seeds === undefined ? "1h" : null);
+  const isChild = values.share !== undefined && process.send !== undefined;
+  const findings: Finding[] = [];
   const options: CampaignOptions = {
     ...parseScenario(words, values.scenario, values.faults),
     seed: parseNumber("seed", values.seed, 0, 2 ** 31 - 1),
@@ -221,17 +251,16 @@ async function search(words: readonly string[]): Promise<number> {
     },
     progress: (runs, simulatedSeconds, violations) =>
       showProgress(`${runs} runs, ${Math.round(simulatedSeconds)} simulated seconds, ${violations} violations`),
-    failed: ({ failure, shrinkRuns, minimal }) => {
-      console.log(showRepro(failure));
-      const files = writeFailure(values.out, failure).map((file) => `  ${file}`);
-      const how = `after ${shrinkRuns} runs${minimal ? ": every remaining fault is necessary" : ""}`;
-      console.log(`Shrunk ${how}. Saved as\n${files.join("\n")}\n`);
+    failed: (recorded) => {
+      const finding = reportFailure(values.out, recorded);
+      if (isChild) sendToParent({ finding });
+      else findings.push(finding);
     },
   };
-  if (values.share !== undefined && process.send !== undefined) {
+  if (isChild) {
     endWithParent();
     const progress: CampaignOptions["progress"] = (...progress) => sendToParent({ progress });
-    const share = parseShare(values.share);
+    const share = parseShare(values.share!);
     sendToParent({
       result: await runCampaign({ ...options, share, progress, steering: createSharedSteering(share) }),
     });
@@ -240,10 +269,12 @@ async function search(words: readonly string[]): Promise<number> {
   const jobs = parseNumber("jobs", values.jobs, 1, 64);
   const result =
     jobs > 1
-      ? await runShares(words, jobs, options)
+      ? await runShares(words, jobs, options, (finding) => findings.push(finding))
       : await runCampaign(values.share === undefined ? options : { ...options, share: parseShare(values.share) });
   if (process.stderr.isTTY) process.stderr.write("\n");
-  console.log(values.json ? JSON.stringify(result) : describe(result));
+  if (result.divergedRuns > 0) findings.push(describeDivergence(result, words));
+  if (values.findings !== undefined) writeFileSync(values.findings, JSON.stringify(findings));
+  console.log(values.json ? JSON.stringify(result) : [describe(result), ...describeFindings(findings)].join("\n"));
   // What a soak reaches depends on its seed and on the speed of the machine.
   const hasMissed = !isSoak && result.missed.length > 0;
   return result.violations + result.divergedRuns > 0 || hasMissed ? 1 : 0;

@@ -1,5 +1,6 @@
 import { fork } from "node:child_process";
 import { type CampaignOptions, type CampaignResult, type Share } from "./campaign.ts";
+import type { Finding } from "./findings.ts";
 import { mergeResults } from "./merge.ts";
 import { type RunReport, Steering } from "./steering.ts";
 
@@ -7,6 +8,7 @@ import { type RunReport, Steering } from "./steering.ts";
 type ShareMessage =
   | { readonly progress: Parameters<CampaignOptions["progress"]> }
   | { readonly result: CampaignResult }
+  | { readonly finding: Finding }
   | { readonly report: RunReport };
 
 /** What such a process learns about the others. */
@@ -23,6 +25,7 @@ export async function runShares(
   commandLine: readonly string[],
   jobs: number,
   options: CampaignOptions,
+  onFinding: (finding: Finding) => void,
 ): Promise<CampaignResult> {
   const latestProgress: Parameters<CampaignOptions["progress"]>[] = [];
   const children = Array.from({ length: jobs }, (_, index) =>
@@ -38,6 +41,7 @@ export async function runShares(
         };
         child.on("message", (message: ShareMessage) => {
           if ("report" in message) return tellOthers(message);
+          if ("finding" in message) return onFinding(message.finding);
           if ("result" in message) {
             tellOthers({ endedShare: index });
             result = message.result;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { startCluster } from "../../cluster/virtual-cluster.ts";
 import { Patience } from "./patience.ts";
 import type { Run } from "./run.ts";
+import { classOfError } from "./time-bounds.ts";
 
 test("time is not calm while a connection waits for a retransmission, but it is afterwards", async (t) => {
   const cluster = await startCluster(t, { nodes: 1 });
@@ -10,7 +11,8 @@ test("time is not calm while a connection waits for a retransmission, but it is 
   const client = cluster.connect();
   await client.kv.put("key", "first");
   const failures: string[] = [];
-  const spawn = (work: Promise<unknown>) => void work.catch((error) => failures.push(error.message));
+  const spawn = (work: Promise<unknown>) =>
+    void work.catch((error) => failures.push(`${classOfError(error)}: ${error.message}`));
   const run = { world, cluster, callers: [{ client }], startCount: 1, troubledUntilMs: -Infinity, spawn };
   const patience = new Patience(run as unknown as Run);
 
@@ -27,5 +29,5 @@ test("time is not calm while a connection waits for a retransmission, but it is 
 
   patience.expect(client, "the impossible happens", () => false);
   await world.sleep(600);
-  assert.match(failures.join(), /the impossible happens/u);
+  assert.match(failures.join(), /^time: .*the impossible happens/u);
 });

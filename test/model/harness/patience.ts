@@ -1,8 +1,8 @@
 /** Judges what must happen soon. Only calm time counts: neither a fault, nor the recovery from it. */
-import assert from "node:assert/strict";
 import { isBlocked, isHalfOpen } from "../../../sim/src/world/socket-pair.ts";
 import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
 import type { Caller, Run } from "./run.ts";
+import { assertInTime } from "./time-bounds.ts";
 
 const TICK_MS = 40;
 /** Ample for a few requests under the lowest limits. */
@@ -95,7 +95,7 @@ export class Patience {
           each.unmetMs = 0;
           if (isDead || !isLasting) this.#expectations.delete(each);
         } else if (!this.wasTroubled(client, world.nowMs)) each.unmetMs += TICK_MS;
-        assert.ok(each.unmetMs <= limitMs, `not within ${limitMs} calm ms, at ${world.nowMs}: ${what}`);
+        assertInTime(each.unmetMs <= limitMs, `not within ${limitMs} calm ms, at ${world.nowMs}: ${what}`);
       }
     }
   }

@@ -20,6 +20,7 @@ import { SmallWorld } from "../small-world/small-world.ts";
 import type { Conditions } from "./conditions.ts";
 import type { Interfaces } from "./interfaces.ts";
 import { FAULTS, isFault, LOG_FAULTS, type Program, type Step } from "./program.ts";
+import { errorOf } from "./time-bounds.ts";
 
 /** A process that runs commands, one after the other. If it vanishes, a new one takes its lane. */
 export class Caller {
@@ -141,7 +142,7 @@ export class Run {
   async execute(): Promise<unknown[]> {
     const failure = new Promise<never>((_, reject) => (this.#fail = reject));
     this.world.time.onError = this.#fail;
-    this.world.onViolation = () => this.#fail(new Error(JSON.stringify(this.world.violation)));
+    this.world.onViolation = () => this.#fail(errorOf(this.world.violation!));
     const resetKnobs = setKnobs(this.#program.limits);
     try {
       await Promise.race([this.#runSteps(), failure]);

@@ -33,6 +33,7 @@ import {
 } from "./program.ts";
 import type { Report } from "./report.ts";
 import { type Component, Run } from "./run.ts";
+import { classOfError } from "./time-bounds.ts";
 
 interface RunCounts {
   /** The number of programs in `npm run test:slow`. */
@@ -55,8 +56,8 @@ export interface ModelTest extends Component, ProgramShape {
   readonly usesAll?: boolean;
   /** Rare states in which bugs hide. `run.hit` records that one holds. The soak lists those that never held. */
   readonly conditions?: readonly string[];
-  /** Fixed programs, by what happens in them: cases that the few quick programs lack, and those that a soak has found. */
-  readonly examples?: Readonly<Record<string, Example>>;
+  /** Fixed programs, by what happens in them: cases that the few quick programs lack, and pins, as a failure prints them. */
+  readonly examples?: Readonly<Record<string, Example | Program>>;
 }
 
 /** A model with a world of its own. It draws its program while it runs, so a failure is not shrunk. */
@@ -165,8 +166,10 @@ export function testModel(name: string, model: ModelTest): void {
   if (runs > 0 || model.soaksClusters === true)
     testInWorld(name, model, { runs, quickRuns, world: "cluster", programs: programsOf(model), usesAll: !small });
   if (IS_LISTING || (QUORATE_SEED ?? MODEL_WORLD) !== undefined) return;
-  for (const [what, example] of Object.entries(model.examples ?? {}))
-    testExample(`${name}, if ${what}`, model, example);
+  for (const [what, example] of Object.entries(model.examples ?? {})) {
+    if ("steps" in example) testPin(`${name}, if ${what}`, model, example);
+    else testExample(`${name}, if ${what}`, model, example);
+  }
 }
 
 /** Registers a test for a model with a world of its own. A soak gives it the quota of the models on whole clusters. */
@@ -183,6 +186,10 @@ export function testSeededModel(name: string, model: SeededModel): void {
     const runsMax = Number(MODEL_RUNS ?? (MODEL_SECONDS === undefined ? model.runs : Infinity));
     await runSeeds(name, conditions, runsMax, runSeed, (settings) => `${settings} npm test -- ${findFileOf(name)}`);
   });
+}
+
+function testPin(testName: string, model: ModelTest, program: Program): void {
+  test(testName, () => new Trial(model, fc.constant(program)).runSeed(FIXED_SEED));
 }
 
 function testExample(testName: string, model: ModelTest, { commands, ...changes }: Example): void {
@@ -236,10 +243,15 @@ async function runPrograms(trial: Trial, seed: number, runs: number, commandFor:
     : trial.check(seed, 1, 0, MODEL_PATH));
   if (!result.failed) return;
   const { counterexample, counterexamplePath, errorInstance } = result;
-  const program = counterexample === null ? "too many programs were skipped" : showProgram(counterexample[0]);
+  const program = counterexample === null ? "too many programs were skipped" : showFailed(counterexample[0]);
   throw new Error(`${commandFor(`QUORATE_SEED=${seed} MODEL_PATH=${counterexamplePath}`)} fails with ${program}`, {
     cause: errorInstance,
   });
+}
+
+function showFailed(program: Program): string {
+  const literal = fc.stringify(program).replaceAll("__proto__:null,", "");
+  return `${showProgram(program)}\nTo pin this program, add it to the model's \`examples\`:\n${literal}`;
 }
 
 /** Runs consecutive seeds until `runsMax` have run or `MODEL_SECONDS` are over, but at least one. Then reports all failures. */
@@ -259,7 +271,7 @@ async function runSeeds(
       await runSeed(seed);
       programs += 1;
     } catch (error) {
-      failures.push({ seed, error: inspect(error) });
+      failures.push({ seed, kind: classOfError(error), error: inspect(error) });
     }
   }
   const report: Report = { name, programs, conditions: conditions.counts, failures };

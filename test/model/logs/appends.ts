@@ -6,6 +6,7 @@ import { logWaitsOut } from "../../../packages/sdk/src/logs/failures.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { amid, type Race } from "../races/amid.ts";
 import type { KnownLog } from "./known-log.ts";
+import { assertInTime } from "../harness/time-bounds.ts";
 
 /** A command has at most 64 KiB. */
 const [THIRD, TOO_LARGE] = [25_000, 70_000];
@@ -101,7 +102,7 @@ async function appendOne(run: Run, known: KnownLog, caller: Caller, { length, li
   if (expectedEnd !== undefined && error === undefined) assert.equal(index, expectedEnd + 1);
   if (error?.code === "REFUSED" && error.detail.last > expectedEnd) return outcome;
   const tookMs = run.world.nowMs - beganMs;
-  if (hasLimit && !run.hasFaults) assert.ok(tookMs <= limitMs + OVERRUN_MS, `${tookMs} ms, not ${limitMs}`);
+  if (hasLimit && !run.hasFaults) assertInTime(tookMs <= limitMs + OVERRUN_MS, `${tookMs} ms, not ${limitMs}`);
   if (limit === "signal" && limitMs === 0) assert.equal(error?.outcome, "not-applied");
   if (error === undefined || (length === TOO_LARGE && error.code === "TOO_LARGE")) return outcome;
   if (!hasLimit || !(limit === "signal" ? error.code === "ABORTED" : logWaitsOut(error))) throw error;

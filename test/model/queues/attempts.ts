@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { Caller } from "../harness/run.ts";
 import { ATTEMPTS_MAX, RETRY_MS, VISIBILITY_MS } from "./commands.ts";
+import { assertInTime } from "../harness/time-bounds.ts";
 
 export interface Job {
   readonly name: string;
@@ -97,7 +98,7 @@ export function assertStartsOnTime({ job, worker, number, startMs }: Attempt, re
     if (last!.failure !== TOO_LATE) assert.ok(startMs >= readyMs - 2, `${what}, before ${readyMs}`);
   }
   for (const earlier of attemptsWithKeyOf(job)) readyMs = Math.max(readyMs, earlier.endMs!);
-  assert.ok(startMs < Math.max(readyMs, worker.freeMs) + SOON_MS, `${what}, though it could at ${readyMs}`);
+  assertInTime(startMs < Math.max(readyMs, worker.freeMs) + SOON_MS, `${what}, though it could at ${readyMs}`);
 }
 
 /** Without faults, only the time limit ends an attempt early, and `onFailed` hears of each failure once. */

@@ -17,6 +17,7 @@ import {
   type Worker,
 } from "./attempts.ts";
 import { ATTEMPTS_MAX, definitions, RETRY_MS, VISIBILITY_MS } from "./commands.ts";
+import { assertInTime } from "../harness/time-bounds.ts";
 
 /** The jobs of a worker that dies or is cut off must come back with the end of its session, long before this. */
 const LONG_VISIBILITY_MS = 600_000;
@@ -97,7 +98,7 @@ export class Workers {
     worker.stoppedMs = world.nowMs;
     if (worker.attempts.some(isRunning)) this.#run.hit("worker stops during a job");
     await this.#stops.get(worker)!();
-    if (!this.#run.hasFaults) assert.ok(world.nowMs < worker.stoppedMs + 2 * VISIBILITY_MS, "a worker stops late");
+    if (!this.#run.hasFaults) assertInTime(world.nowMs < worker.stoppedMs + 2 * VISIBILITY_MS, "a worker stops late");
   }
 
   async end(): Promise<void> {

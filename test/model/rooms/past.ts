@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { type Action, type Entry, farewellAfter, hasSessions } from "./code.ts";
 import { NEVER_MS } from "./commands.ts";
+import { assertInTime } from "../harness/time-bounds.ts";
 
 /** One action that a client has sent. */
 export interface Call {
@@ -188,7 +189,7 @@ export class Past {
     const lateMs = sent.some(({ refusedForMs }) => refusedForMs) ? Infinity : this.#rules.lateMs;
     for (const [index, { entry }] of arrived.entries()) {
       const { from } = sent[index]!;
-      assert.ok(entry.dateMs - from.dateMs < lateMs, `${entry.tag} arrives after ${entry.dateMs - from.dateMs} ms`);
+      assertInTime(entry.dateMs - from.dateMs < lateMs, `${entry.tag} arrives after ${entry.dateMs - from.dateMs} ms`);
       assert.ok((entry.release ?? 0) >= (from.release ?? 0), `${entry.tag} meets older code than its sender's`);
       assert.equal(entry.session ?? 0, 0);
       this.#explained.add(entry.tag);
