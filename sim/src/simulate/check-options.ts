@@ -120,8 +120,6 @@ function checkDatabases(options: AnyOptions, refuse: Refuse): void {
   for (const [name, database] of findDatabases(options)) {
     if (names.has(database))
       refuse(`"${names.get(database)}" and "${name}" are the same database. Start one for each name.`);
-    if (options.processes![name]!.isSpared !== true)
-      refuse(`the database "${name}" cannot crash, so it must stay spared.`);
     names.set(database, name);
   }
 }

@@ -21,7 +21,8 @@ const SERVERS = [
     skip: lacksPostgres,
     ping: () => query("SELECT 2"),
     loop: () => query("DO $$ BEGIN LOOP END LOOP; END $$"),
-    die: () => query("COPY (SELECT) TO PROGRAM 'kill -SEGV $PPID'"),
+    // The function takes its argument for an address.
+    die: () => query("CREATE FUNCTION die(int) RETURNS int AS 'textlen' LANGUAGE internal; SELECT die(0)"),
   },
   {
     name: "Redis",
@@ -77,7 +78,7 @@ for (const { name, start, skip, ping, loop, die } of SERVERS) {
     });
     await assert.rejects(runOnce(db, die), {
       code: "CLOSED",
-      message: /\(at client 1's (COPY|SHUTDOWN) .* Its log ends with:/u,
+      message: /\(at client 1's (CREATE|SHUTDOWN) .* Its log ends with:/u,
     });
     await runOnce(db, ping);
     assert.deepEqual(findProcessesIn(folder), []);
@@ -158,13 +159,12 @@ test(
   },
 );
 
-test("a database refuses a second name, a crash, and a wrong option", { skip: lacksRedis }, async (t) => {
+test("a database refuses a second name and a wrong option", { skip: lacksRedis }, async (t) => {
   const db = await startRedis();
   t.after(() => db.stop());
-  for (const [processes, message] of [
-    [{ one: db, other: db }, /"one" and "other" are the same database/u],
-    [{ db: { ...db, spared: false } }, /"db" cannot crash/u],
-  ])
-    await assert.rejects(findFailure({ ...CALM, processes }), { code: "BAD_OPTION", message });
+  await assert.rejects(findFailure({ ...CALM, processes: { one: db, other: db } }), {
+    code: "BAD_OPTION",
+    message: /"one" and "other" are the same database/u,
+  });
   await assert.rejects(startRedis({ timeoutMs: 0 }), { message: /timeoutMs/u });
 });

@@ -1,4 +1,4 @@
-/** What a run knows of a database among its processes. The code behind it is loaded only when a test starts one. */
+/** What a run knows of a database among its processes. */
 import type { AnyOptions } from "../options.ts";
 import type { TcpAddress } from "../platform/tcp-stack.ts";
 import type { CreateDecoder } from "../story/statements/decoder.ts";
@@ -9,14 +9,27 @@ export interface DatabaseRun {
   readonly name: string;
   readonly seed: number;
   findSession(client: TcpAddress): Session;
+  /** Takes the step of a sync, at which a fault may strike. Returns its duration. `what` names the data for a report. */
+  beginSync(what: string): number;
+  /** Tells a kill from a power cut, when a life ends. */
+  hasLostPower(): boolean;
+  /** Adds a notable line to the report. It follows the name of the database. */
+  note(what: string): void;
   /** Ends the run, and makes `simulate` throw. A broken server is no finding that shrinking could explain. */
   abort(error: Error): void;
 }
 
 export interface DatabaseProgram {
   readonly createDecoder: CreateDecoder;
-  /** Starts the server within its process. It lives until the run ends. */
-  serve(run: DatabaseRun): void;
+  install(run: DatabaseRun): InstalledDatabase;
+}
+
+/** A database in one run. Its files outlive its process. */
+export interface InstalledDatabase {
+  /** Call it within each life of the process. It resolves when the server accepts statements. */
+  serve(): Promise<void>;
+  /** Keeps what has been written so far through any crash. */
+  persist(): void;
 }
 
 /** By the `main` of each handle that `startPostgres` or `startRedis` has returned. */

@@ -1,11 +1,11 @@
 /**
  * Schedules the processes of one real server, so that it is as deterministic as the code of a run.
  *
- * Each process has a control connection, on which `preload.ts` reports. `settle` repeats these steps:
+ * Each process has a control connection, on which `preload/library.ts` reports. `settle` repeats these steps:
  * 1. It waits until all processes are idle.
  * 2. It moves bytes between the links and the server.
  * 3. It gives a turn to a new child, or else to the process with the lowest pid that has got bytes, a signal or a dead child,
- *    or whose timer is due.
+ *    whose semaphore was raised, or whose timer is due. A process in a delay gets none until `endDelay`.
  *
  * Invariants:
  * - One process runs at a time. A new child waits for its first turn.
@@ -19,7 +19,16 @@ import { outsideOfRun } from "../platform/context.ts";
 import { addServerCpu } from "../platform/real-process.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { Link } from "./link.ts";
-import { FIRST_PID, RECORD_BYTES, RecordKind } from "./preload.ts";
+import { LogTail } from "./log-tail.ts";
+import {
+  type Delay,
+  DELAYS,
+  FIRST_PID,
+  KEEP_ALIVE_SETTINGS,
+  RECORD_BYTES,
+  RecordKind,
+  type SessionSettings,
+} from "./preload/records.ts";
 
 interface ServerProcess {
   readonly pid: number;
@@ -30,17 +39,31 @@ interface ServerProcess {
   hasHadTurn: boolean;
   /** Whether it has ever waited to write. Only then may it need a turn when its output is read. */
   hasBeenBlocked: boolean;
+  isDelayed: boolean;
+  /** The address of the one for which it waits. */
+  semaphore: number | null;
+  settings: SessionSettings;
   dueUs: number;
   cpuUs: number;
 }
 
+export interface DelayedProcess {
+  readonly pid: number;
+  readonly delay: Delay;
+}
+
 export class Lockstep {
+  readonly log: LogTail = new LogTail();
+  /** Whether the server has tried to reach the real world. */
+  wasRefused = false;
   readonly #listener: Server = createServer({ allowHalfOpen: true }, (control) => this.#follow(control));
   readonly #controls = new Set<Socket>();
   readonly #processes = new Map<number, ServerProcess>();
   readonly #links = new Set<Link>();
   readonly #main = this.#find(FIRST_PID);
   readonly #socketPath: string;
+  readonly #newDelays: DelayedProcess[] = [];
+  #phase: "serving" | "shutting down" | "exited" = "serving";
   #newestPid = FIRST_PID;
   #nowUs: number;
   #wake: () => void = () => undefined;
@@ -53,7 +76,16 @@ export class Lockstep {
 
   /** When a process next needs a turn by itself. */
   get dueUs(): number {
-    return Math.min(...Array.from(this.#processes.values(), ({ dueUs }) => dueUs));
+    return Math.min(...this.#listRunnable().map(({ dueUs }) => dueUs));
+  }
+
+  /** Whether the server has ended after `shutDown`. */
+  get hasExited(): boolean {
+    return this.#phase === "exited";
+  }
+
+  get hasDelays(): boolean {
+    return this.#processes.values().some(({ isDelayed }) => isDelayed);
   }
 
   /** Whether each process waits for a turn, and so would notice `close`. */
@@ -72,6 +104,43 @@ export class Lockstep {
   fail(error: Error): void {
     this.#failure ??= error;
     this.#wake();
+  }
+
+  /** Returns the delays that have begun since the last call. The caller must end each. */
+  takeDelays(): DelayedProcess[] {
+    return this.#newDelays.splice(0);
+  }
+
+  endDelay(pid: number): void {
+    const process = this.#processes.get(pid);
+    if (process === undefined) return;
+    process.isDelayed = false;
+    process.needsTurn = true;
+  }
+
+  /** Whether a process is in a delay, or waits for one that is. */
+  isWorking(pid: number): boolean {
+    const process = this.#processes.get(pid);
+    return process !== undefined && (process.isDelayed || process.semaphore !== null);
+  }
+
+  /** The result is the same object until a setting changes. */
+  settingsOf(pid: number): SessionSettings | undefined {
+    return this.#processes.get(pid)?.settings;
+  }
+
+  shutDown(signal: number): void {
+    this.#phase = "shutting down";
+    this.#main.control!.write(encode(RecordKind.signal, signal));
+    this.#main.needsTurn = true;
+  }
+
+  /** Learns that all processes have ended without an error. Returns whether `shutDown` has asked for that. */
+  noteExit(): boolean {
+    if (this.#phase !== "shutting down") return false;
+    this.#phase = "exited";
+    this.#wake();
+    return true;
   }
 
   /** A connection belongs to the child that the server forks for it, or else to the main process. */
@@ -96,16 +165,29 @@ export class Lockstep {
     this.#processes.get(link.pid)!.needsTurn = true;
   }
 
+  /** Lets the server do all that it can do now, as if nothing took time. */
+  async settleWithoutDelays(): Promise<void> {
+    await this.settle();
+    while (this.#newDelays.length > 0) {
+      for (const { pid } of this.takeDelays()) this.endDelay(pid);
+      await this.settle();
+    }
+  }
+
   /** Lets the server do all that it can do at the given time. */
   async settle(nowUs: number = this.#nowUs): Promise<void> {
     this.#nowUs = Math.max(this.#nowUs, nowUs);
     for (;;) {
-      while (this.#failure === null && !(this.isIdle && this.#main.state === "idle"))
+      while (this.#failure === null && !this.hasExited && !(this.isIdle && this.#main.state === "idle"))
         await new Promise<void>((resolve) => (this.#wake = resolve));
       if (this.#failure !== null) throw this.#failure;
+      if (this.hasExited) {
+        for (const link of this.#links) link.transfer();
+        return;
+      }
       this.#buryChildren();
       for (const link of this.#links) if (link.isDue) this.#transfer(link);
-      const ready = [...this.#processes.values()].filter(({ needsTurn, dueUs }) => needsTurn || dueUs <= this.#nowUs);
+      const ready = this.#listRunnable().filter(({ needsTurn, dueUs }) => needsTurn || dueUs <= this.#nowUs);
       if (ready.length === 0) return;
       // A new child goes first, because the leader of a parallel query spins until its worker has attached.
       const newborn = ready.filter(({ hasHadTurn }) => !hasHadTurn);
@@ -123,6 +205,10 @@ export class Lockstep {
     for (const link of this.#links) link.destroy();
   }
 
+  #listRunnable(): ServerProcess[] {
+    return [...this.#processes.values()].filter(({ isDelayed }) => !isDelayed);
+  }
+
   #transfer(link: Link): void {
     const process = this.#processes.get(link.pid)!;
     const { hasWritten, hasRead } = link.transfer();
@@ -134,6 +220,7 @@ export class Lockstep {
     process.state = "running";
     process.needsTurn = false;
     process.hasHadTurn = true;
+    process.semaphore = null;
     process.control!.write(encode(RecordKind.turn, this.#nowUs));
     for (const link of this.#links) if (link.pid === process.pid) link.isDue = true;
   }
@@ -174,7 +261,18 @@ export class Lockstep {
   #receive(sender: ServerProcess, kind: number, first: number, second: number): void {
     if (kind === RecordKind.forked) this.#newestPid = this.#find(first).pid;
     else if (kind === RecordKind.blocked) sender.hasBeenBlocked = true;
-    else if (kind === RecordKind.signalled) {
+    else if (kind === RecordKind.wrote) this.log.noteWrite(first, second);
+    else if (kind === RecordKind.synced) this.log.noteSync(first);
+    else if (kind === RecordKind.refused) this.wasRefused = true;
+    else if (kind === RecordKind.configured)
+      sender.settings = { ...sender.settings, [KEEP_ALIVE_SETTINGS[first]!]: second };
+    else if (kind === RecordKind.waits) sender.semaphore = first;
+    else if (kind === RecordKind.posted) {
+      for (const process of this.#processes.values()) if (process.semaphore === first) process.needsTurn = true;
+    } else if (kind === RecordKind.delayed) {
+      sender.isDelayed = true;
+      this.#newDelays.push({ pid: sender.pid, delay: DELAYS[first]! });
+    } else if (kind === RecordKind.signalled) {
       // The report may overtake that of the receiver's birth.
       const receiver = first > this.#newestPid ? this.#find(first) : this.#processes.get(first);
       if (receiver !== undefined) receiver.needsTurn = true;
@@ -198,6 +296,9 @@ export class Lockstep {
         needsTurn: false,
         hasHadTurn: false,
         hasBeenBlocked: false,
+        isDelayed: false,
+        semaphore: null,
+        settings: {},
         dueUs: Infinity,
         cpuUs: 0,
       });

@@ -4,22 +4,23 @@
  * 1. `start` compiles the preloaded library, creates the data folder, and lets `setUp` fill it through a server that runs freely.
  * 2. That server shuts down, and its folder is saved.
  * 3. Each run restores the folder, and starts a new server in lockstep. So even transaction ids and OIDs repeat.
+ *    A restart within the run begins with the files that the last server has left.
  *
  * No process of the server exists between two runs.
  */
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { chmodSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { QuorateError } from "@quorate/base";
 import { WALL_START_MS } from "../../world/machine-clocks.ts";
 import { printToStderr, realProcess, realTimers } from "../platform/real-process.ts";
 import { Lockstep } from "./lockstep.ts";
-import { PRELOAD_SOURCE } from "./preload.ts";
+import { PRELOAD_SOURCE } from "./preload/library.ts";
 import { findProgram } from "./programs.ts";
 import { SavedFolder } from "./saved-folder.ts";
-import type { Installation, ServerKind } from "./server-kind.ts";
+import type { Installation, ServerKind, StartSettings } from "./server-kind.ts";
 import { awaitDisconnects, findFreePort } from "./set-up-port.ts";
 import { type Program, Workspace } from "./workspace.ts";
 
@@ -34,16 +35,21 @@ const SOCKET_PATH_BYTES_MAX = 107;
 const LOG_POLL_MS = 5;
 const READY = /ready to accept connections/iu;
 
-/** The server of one run. */
+/** One life of the server in a run. */
 export interface RunningServer {
   readonly lockstep: Lockstep;
+  readonly settings: StartSettings;
+  /** Ends it as a kill does. */
   stop(this: void): Promise<void>;
+  /** Call it after `stop`. See `LogTail.cutPower`. */
+  cutPower(this: void, luck: number): boolean;
 }
 
 export class PrivateServer {
   readonly kind: ServerKind;
   readonly #installation: Installation;
   readonly #library: string;
+  readonly #refusalPath: string;
   #saved: SavedFolder | null = null;
   #removed: Promise<void> | null = null;
 
@@ -51,6 +57,7 @@ export class PrivateServer {
     const workspace = new Workspace(kind.refusesRoot);
     this.kind = kind;
     this.#library = workspace.pathOf("preload.so");
+    this.#refusalPath = workspace.pathOf("run", "refusal");
     this.#installation = {
       workspace,
       program,
@@ -69,8 +76,10 @@ export class PrivateServer {
       await server.#tryLockstep();
       return server;
     } catch (cause) {
+      const escape = server.describeEscape();
       await server.stop();
-      throw refusal(kind, cause instanceof Error ? cause.message : String(cause), cause);
+      const why = cause instanceof Error ? cause.message : String(cause);
+      throw refusal(kind, escape === null ? why : `${why}\nThe server ${escape}`, cause);
     }
   }
 
@@ -78,26 +87,37 @@ export class PrivateServer {
     return this.#removed !== null;
   }
 
+  /** Tells how the latest server has first tried to reach the real world, if it has. */
+  describeEscape(): string | null {
+    if (!existsSync(this.#refusalPath)) return null;
+    return `has tried to ${readFileSync(this.#refusalPath, "utf8")}. ${STAY_INSIDE}`;
+  }
+
   /** The caller settles the lockstep, and so waits for the start. */
-  async boot(seed: number, nowUs: number): Promise<RunningServer> {
-    const { socketFolder } = this.#installation;
+  async boot(seed: number, nowUs: number, isRestart: boolean): Promise<RunningServer> {
+    const { dataFolder, socketFolder } = this.#installation;
     const control = join(socketFolder, "control");
     const lockstep = new Lockstep(join(socketFolder, this.kind.socketName), nowUs);
     if (this.isStopped) throw new Error("was stopped");
-    this.#saved!.restore();
-    // A killed Postgres leaves the lock file of its socket.
-    rmSync(join(socketFolder, `${this.kind.socketName}.lock`), { force: true });
+    if (!isRestart) this.#saved!.restore();
+    const settings = this.kind.prepareStart(this.#installation);
     await lockstep.listen(control);
     const args = this.kind.listArguments(this.#installation, null);
     const server = this.#launch(args, SET_UP_SEED + 1 + seed, nowUs, { QUORATE_CONTROL: control });
-    void server.ended.then((how) => lockstep.fail(new Error(describeEnd(server, how ?? "has shut down"))));
+    void server.ended.then((how) => {
+      if (how !== null || !lockstep.noteExit()) lockstep.fail(new Error(describeEnd(server, how ?? "has shut down")));
+    });
+    const stop = async (): Promise<void> => {
+      if (!lockstep.isIdle && !lockstep.hasExited) server.kill();
+      lockstep.close();
+      await server.ended;
+    };
+    let stopped: Promise<void> | undefined;
     return {
       lockstep,
-      async stop() {
-        if (!lockstep.isIdle) server.kill();
-        lockstep.close();
-        await server.ended;
-      },
+      settings,
+      stop: () => (stopped ??= stop()),
+      cutPower: (luck) => lockstep.log.cutPower(dataFolder, this.kind.log, luck),
     };
   }
 
@@ -150,10 +170,10 @@ export class PrivateServer {
 
   /** A setting of `setUp` that keeps the server from starting should fail here, and not in each run. */
   async #tryLockstep(): Promise<void> {
-    const { lockstep, stop } = await this.boot(0, 1000 * WALL_START_MS);
+    const { lockstep, stop } = await this.boot(0, 1000 * WALL_START_MS, false);
     const limit = realTimers.setTimeout(() => lockstep.fail(new Error("does not start in lockstep")), START_MS_MAX);
     try {
-      await lockstep.settle();
+      await lockstep.settleWithoutDelays();
     } catch (cause) {
       throw new Error(`after setUp, the server ${(cause as Error).message}`, { cause });
     } finally {
@@ -164,11 +184,22 @@ export class PrivateServer {
 
   #launch(args: readonly string[], seed: number, nowUs: number, env: Readonly<Record<string, string>> = {}): Program {
     const { workspace, program } = this.#installation;
-    const preload = { LD_PRELOAD: this.#library, QUORATE_SEED: String(seed), QUORATE_NOW_US: String(nowUs) };
+    const preload = {
+      LD_PRELOAD: this.#library,
+      QUORATE_SEED: String(seed),
+      QUORATE_NOW_US: String(nowUs),
+      QUORATE_FOLDER: workspace.pathOf(),
+      QUORATE_REFUSAL: this.#refusalPath,
+      QUORATE_LOG: this.kind.log.pattern,
+    };
+    rmSync(this.#refusalPath, { force: true });
     return workspace.start(program, args, { env: { ...preload, ...env } });
   }
 }
 
+const STAY_INSIDE =
+  "A simulated database opens no connection, runs no program, and writes only in its own folder. " +
+  "Keep all data in the server itself, and move it through your driver.";
 const INSTALL_COMPILER = "On Debian or Ubuntu, run: apt-get install gcc libc6-dev";
 
 function findPrograms(kind: ServerKind): { program: string; compiler: string } {

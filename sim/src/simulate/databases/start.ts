@@ -2,6 +2,10 @@ import { argument, type AsyncClosable, QuorateError } from "@quorate/base";
 import type { ProcessOptions } from "../options.ts";
 import { findContext } from "../platform/context.ts";
 import { databasePrograms } from "./database.ts";
+import { POSTGRES } from "./postgres/server.ts";
+import { PrivateServer } from "./private-server.ts";
+import { REDIS } from "./redis/server.ts";
+import { Relay } from "./relay.ts";
 import type { ServerKind } from "./server-kind.ts";
 
 /** The options of `startPostgres` and `startRedis`. */
@@ -16,7 +20,10 @@ export interface DatabaseOptions {
   readonly timeoutMs?: number;
 }
 
-/** A private database server. Pass it as a value of `processes`, to any number of simulations. */
+/**
+ * A private database server. Pass it as a value of `processes`, to any number of simulations. Faults pause it, restart it and
+ * crash it, unless you pass `{ ...database, spared: true }`.
+ */
 export interface Database extends ProcessOptions, AsyncClosable {
   /** Ends the server, and removes its folder. The end of the test's process does so too. */
   stop(): Promise<void>;
@@ -44,7 +51,7 @@ const ARGUMENTS = {
  */
 export async function startPostgres(options: DatabaseOptions = {}): Promise<Database> {
   checkCall("startPostgres", arguments);
-  return start((await import("./postgres/server.ts")).POSTGRES, options);
+  return start(POSTGRES, options);
 }
 
 /**
@@ -63,7 +70,7 @@ export async function startPostgres(options: DatabaseOptions = {}): Promise<Data
  */
 export async function startRedis(options: DatabaseOptions = {}): Promise<Database> {
   checkCall("startRedis", arguments);
-  return start((await import("./redis/server.ts")).REDIS, options);
+  return start(REDIS, options);
 }
 
 function checkCall(name: string, values: ArrayLike<unknown>): void {
@@ -77,7 +84,6 @@ function checkCall(name: string, values: ArrayLike<unknown>): void {
 }
 
 async function start(kind: ServerKind, { setUp, timeoutMs = TIMEOUT_MS }: DatabaseOptions): Promise<Database> {
-  const [{ PrivateServer }, { Relay }] = await Promise.all([import("./private-server.ts"), import("./relay.ts")]);
   const server = await PrivateServer.start(kind, setUp);
   const main = (): never => {
     const message = `Pass the result of start${kind.name} itself as a value of processes, and do not call its main.`;
@@ -86,13 +92,19 @@ async function start(kind: ServerKind, { setUp, timeoutMs = TIMEOUT_MS }: Databa
   const stop = (): Promise<void> => server.stop();
   databasePrograms.set(main, {
     createDecoder: kind.createDecoder,
-    serve: (run) => {
-      new Relay(run, server, timeoutMs);
+    install(run) {
+      let life: Relay | null = null;
+      return {
+        serve() {
+          life = new Relay(run, server, timeoutMs, life);
+          return life.ready;
+        },
+        persist: () => life!.persist(),
+      };
     },
   });
   const database = {
     main,
-    spared: true,
     ...argument.withCheckedArguments("database", { stop }, { stop: null }),
     [Symbol.asyncDispose]: stop,
   };

@@ -13,6 +13,7 @@ import {
   mkdtempSync,
   openSync,
   readFileSync,
+  realpathSync,
   writeFileSync,
 } from "node:fs";
 import type { Socket } from "node:net";
@@ -47,7 +48,8 @@ interface Launch {
 }
 
 export class Workspace {
-  readonly #folder = mkdtempSync(join(tmpdir(), "quorate-db-"));
+  /** Without symbolic links, so that it begins each path that the server derives from its working directory. */
+  readonly #folder = realpathSync(mkdtempSync(join(tmpdir(), "quorate-db-")));
   readonly #user: typeof NOBODY | undefined;
   readonly #watchdog: ChildProcess;
   readonly #removed: Promise<string | null>;

@@ -7,6 +7,8 @@
  * 3. In many runs, a broadcast reaches only a bare majority in time, so that the replicas differ.
  * 4. Faults of processes are rationed, and only a few overlap, so that the protocol makes the progress that its bugs need.
  *
+ * A database has no protocol to stall. It gets a few outages in any theme, mostly while it syncs a commit.
+ *
  * Each draw is keyed by its step, so a run changes little if shrinking drops a fault.
  */
 import type { HostStep } from "./host-step.ts";
@@ -27,6 +29,11 @@ const REFILL_MS = 200;
 const EARLY_SHARE = 0.3;
 /** For the entries of one run, beside the faults of its theme. */
 const SIGNALS_MAX = 3;
+/** For the databases of one run. */
+const OUTAGES_MAX = 2;
+const OUTAGE_MS = { least: 100, most: 8_000 };
+/** Multiply the run's rates at the sync of a database. One stall holds up all of its commits. */
+const AT_COMMITS = { outages: 5, stalls: 0.2 };
 const FAULT_MS_MAX = 10_000;
 /** The assumed number of receivers of a first broadcast. */
 const FIRST_FAN_OUT = 3;
@@ -46,6 +53,7 @@ export class HostAim {
   /** When the token bucket for faults of processes is full again. */
   #refilledAtMs = 0;
   #signals = 0;
+  #outages = 0;
   #sequel: { readonly name: string; stepsLeft: number } | null = null;
   #lasting: { readonly fault: AimedFault; readonly endMs: number }[] = [];
 
@@ -77,6 +85,8 @@ export class HostAim {
     const { sequelKinds, sequelRate, thinKinds, movesPartition, scaleMs } = this.mix;
     const random = new Random(this.#seed + 2 ** 32 * (client + 64 * count), site);
     if (moment === "send") this.roles.noteSend(name, peer, nowMs);
+    const outage = this.#drawOutage(step, random);
+    if (outage !== undefined) return outage;
     const missesBroadcast = moment === "send" && step.operation === undefined && this.#missesBroadcast(step, nowMs);
     const isSequel = !this.#isSpared(step) && this.#sequel?.name === name && this.#sequel.stepsLeft-- === 0;
     const ofProcess = isSequel ? random.pick(sequelKinds) : this.#drawForProcess(step, random, nowMs);
@@ -92,6 +102,17 @@ export class HostAim {
     const lastsMs = KINDS[kind].lasts === "an-instant" ? scaleMs / 4 : fault.ms;
     this.#lasting.push({ fault, endMs: nowMs + lastsMs });
     return fault;
+  }
+
+  #drawOutage({ client, site, count, moment, name }: HostStep, random: Random): AimedFault | undefined {
+    const { databaseKinds, databaseRate } = this.mix;
+    if (!this.roles.databases.includes(name) || this.roles.spared.includes(name)) return undefined;
+    if (databaseKinds.length === 0 || this.#outages === OUTAGES_MAX) return undefined;
+    const chance = ((moment === "write" ? AT_COMMITS.outages : 1) * databaseRate) / Math.sqrt(count);
+    if (random.fraction() >= chance) return undefined;
+    this.#outages += 1;
+    const ms = Math.ceil(drawLogUniform(random, OUTAGE_MS.least, OUTAGE_MS.most));
+    return { client, site, count, kind: random.pick(databaseKinds), ms, choice: 2 * random.below(2 ** 29) };
   }
 
   #drawForProcess(step: HostStep, random: Random, nowMs: number): Kind | undefined {
@@ -129,8 +150,9 @@ export class HostAim {
     return true;
   }
 
+  /** Whether the faults of the theme leave its process alone. */
   #isSpared({ name, isOfClient = false }: HostStep): boolean {
-    return isOfClient || this.roles.spared.includes(name);
+    return isOfClient || this.roles.spared.includes(name) || this.roles.databases.includes(name);
   }
 
   #takeRation(kind: Kind, { client }: HostStep, nowMs: number): boolean {
@@ -144,9 +166,12 @@ export class HostAim {
     return true;
   }
 
-  #drawForOperation({ moment, topic, operation }: HostStep, random: Random): Kind | undefined {
+  #drawForOperation({ moment, topic, operation, name }: HostStep, random: Random): Kind | undefined {
     const { stallRate, messageKinds, messageRate } = this.mix;
-    if (moment === "write") return random.fraction() < stallRate ? "slow-disk" : undefined;
+    if (moment === "write") {
+      const share = this.roles.databases.includes(name) ? AT_COMMITS.stalls : 1;
+      return random.fraction() < share * stallRate ? "slow-disk" : undefined;
+    }
     if (moment !== "send") return undefined;
     if (operation !== undefined) return this.#drawForConnection(operation, topic, random);
     return messageKinds.find(

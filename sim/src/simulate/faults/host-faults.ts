@@ -41,7 +41,7 @@ export class HostFaults implements HostControls {
 
   /** The processes that a fault of another one may hit too. */
   get targets(): readonly HostTarget[] {
-    return [...this.#hosts.all.values()].filter(({ machine }) => !machine.isSpared);
+    return [...this.#hosts.all.values()].filter(({ name }) => !this.#hosts.roles.spared.includes(name));
   }
 
   /**
@@ -54,7 +54,7 @@ export class HostFaults implements HostControls {
     if (fault === undefined) return undefined;
     const definition = KINDS[fault.kind].atProcesses!;
     // A replay may stem from before the process was spared.
-    if (host.machine.isSpared && !hitsOperation(definition)) return undefined;
+    if (this.#hosts.roles.spared.includes(host.name) && !hitsOperation(definition)) return undefined;
     stage.hits.add(fault, definition);
     if (hitsOperation(definition)) return fault;
     definition.strike(this.#hitOf(host, fault, when, findLine()), fault);

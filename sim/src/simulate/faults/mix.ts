@@ -56,7 +56,21 @@ export interface Mix extends Settings {
   readonly connectionRate: number;
   /** The chance that an entry gets SIGTERM at a read, in any theme. */
   readonly signalRate: number;
+  readonly databaseKinds: readonly Kind[];
+  /** The chance that a database is hit at a step that it takes for the first time, in any theme. */
+  readonly databaseRate: number;
 }
+
+/** The faults that may hit a database, by their names. A database is a server, so the names for clients leave it alone. */
+const AT_DATABASES: readonly { readonly kind: Kind; readonly names: readonly ApplicationFault[] }[] = [
+  { kind: "crash", names: ["kill"] },
+  { kind: "sigterm", names: ["kill", "sigterm"] },
+  { kind: "power-cut", names: ["power-loss"] },
+  { kind: "short-pause", names: ["pause"] },
+  { kind: "isolation", names: ["isolate"] },
+];
+/** A restart is expensive, and an outage hides the races of a run. So half of the runs leave the database up. */
+const DATABASE_RATES = [0, 0, 0, 0.01, 0.03, 0.08];
 
 type Choices = { readonly [Name in keyof Settings]: readonly Settings[Name][] };
 /** A run has about half of `kinds`. */
@@ -169,7 +183,13 @@ export function drawMix(seed: number, allowed: readonly ApplicationFault[]): Mix
     connectionKinds: random.some(listFamily("connection").filter(allows)),
     connectionRate: random.pick([0.01, 0.04, 0.1, 0.25]),
     signalRate: allows("sigterm") ? random.pick([0, 0, 0.03, 0.2]) : 0,
+    databaseKinds: listDatabaseKinds(allowed),
+    databaseRate: random.pick(DATABASE_RATES),
   };
+}
+
+function listDatabaseKinds(allowed: readonly ApplicationFault[]): Kind[] {
+  return AT_DATABASES.filter(({ names }) => names.some((name) => allowed.includes(name))).map(({ kind }) => kind);
 }
 
 /** Keeps the rates and latencies of a mix, and only the allowed kinds. */
@@ -183,5 +203,6 @@ export function narrowMix(mix: Mix, allowed: readonly ApplicationFault[]): Mix {
     sequelKinds: mix.sequelKinds.filter(allows),
     messageKinds: mix.messageKinds.filter(allows),
     thinKinds: mix.thinKinds.filter(allows),
+    databaseKinds: listDatabaseKinds(allowed),
   };
 }

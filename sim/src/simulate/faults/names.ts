@@ -16,15 +16,19 @@ interface FaultName {
 }
 
 export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
-  kill: { meaning: "A node or process is killed, and starts again.", scheduledAs: "kill", needs: "nodes or processes" },
+  kill: {
+    meaning: "A node, process or database is killed, and starts again.",
+    scheduledAs: "kill",
+    needs: "nodes or processes",
+  },
   sigterm: {
     meaning:
-      "A process gets SIGTERM, is killed unless it ends within 30 s, and starts again. `kill` and `client-kill` include this for entries.",
+      "A process gets SIGTERM, is killed unless it ends within 30 s, and starts again. `kill` and `client-kill` include this for entries, and `kill` for databases.",
     scheduledAs: null,
     needs: "processes",
   },
   "power-loss": {
-    meaning: "A node or process loses power, and may lose its unsynced writes.",
+    meaning: "A node, process or database loses power, and may lose its unsynced writes.",
     scheduledAs: "power-loss",
     needs: "nodes or processes",
   },
@@ -33,12 +37,12 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
     scheduledAs: "blackout",
     needs: "nodes or processes",
   },
-  pause: { meaning: "A node or process is paused.", scheduledAs: "pause", needs: "nodes or processes" },
+  pause: { meaning: "A node, process or database is paused.", scheduledAs: "pause", needs: "nodes or processes" },
   "disk-stall": {
     meaning: "A disk syncs slowly.",
     scheduledAs: "disk-stall",
     needs: "nodes or processes",
-    occasionWithoutNodes: "a call of disk.append, or an asynchronous sync of a file",
+    occasionWithoutNodes: "a call of disk.append, an asynchronous sync of a file, or a commit in a database",
   },
   "wall-jump": {
     meaning: "A wall clock is wrong from the start, or jumps.",

@@ -1,4 +1,5 @@
 /** Guesses which processes are replicas of one service, and which of them lead. A wrong guess only makes faults less useful. */
+import { findDatabases } from "../databases/database.ts";
 import type { CompiledProcess } from "../options.ts";
 
 /** A process leads for this long after a broadcast. */
@@ -9,14 +10,17 @@ export class Roles {
   readonly replicas: readonly string[];
   readonly spared: readonly string[];
   readonly entries: readonly string[];
+  readonly databases: readonly string[];
   readonly #lastSends = new Map<string, { readonly atMs: number; readonly peer: string }>();
   readonly #broadcastsMs = new Map<string, number>();
 
   constructor(mains: Readonly<Record<string, CompiledProcess>>) {
     this.spared = Object.keys(mains).filter((name) => mains[name]!.isSpared);
     this.entries = Object.keys(mains).filter((name) => mains[name]!.isEntry);
+    this.databases = [...findDatabases({ processes: mains }).keys()];
     const groups = new Map<string, string[]>();
     for (const [name, main] of Object.entries(mains)) {
+      if (this.databases.includes(name)) continue;
       const code = main.code ?? String(main);
       groups.set(code, [...(groups.get(code) ?? []), name]);
     }

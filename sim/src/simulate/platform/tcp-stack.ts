@@ -7,6 +7,18 @@ export interface TcpAddress {
   readonly port: number;
 }
 
+export interface KeepAliveSettings {
+  /** The silence before the first probe. */
+  readonly idleMs: number;
+  readonly intervalMs: number;
+  /** The connection fails when this many have got no answer. */
+  readonly probes: number;
+  /** `TCP_USER_TIMEOUT`. It replaces `probes`, and also limits the wait for the acknowledgement of data. */
+  readonly userTimeoutMs?: number | undefined;
+  /** Whether probes no longer wait for `idleMs` once the load has ended. */
+  readonly isImpatient: boolean;
+}
+
 export interface TcpEvents {
   connected(error: TcpError | null): void;
   received(bytes: Uint8Array): void;
@@ -27,7 +39,7 @@ export interface TcpSocket {
   /** Sets the size of the next reads; 0 stops them. */
   readUpTo(bytesMax: number): void;
   /** Null turns the probes off. */
-  keepAlive(idleMs: number | null): void;
+  keepAlive(settings: KeepAliveSettings | null): void;
   shutdown(): void;
   close(how: "orderly" | "reset"): void;
 }

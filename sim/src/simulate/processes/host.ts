@@ -116,6 +116,12 @@ export class Host {
     };
   }
 
+  /** For a database, whose real server writes its own files. Returns the duration of the sync. */
+  beginLogSync(what: string): number {
+    const step = this.#stepOf(this.#life!, "sync of the log", "write");
+    return this.#syncMsOf(step, this.#take(this.#life!, step, `while it syncs ${what}`, ""), () => what);
+  }
+
   /** Timers are told apart by their delays, because a stack for each would double the cost of a run. */
   #prepareTimer(life: Life, ms: number): () => void {
     const { stage, aim } = this.#hosts;

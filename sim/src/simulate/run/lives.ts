@@ -1,6 +1,6 @@
 /** Starts each entry of the options `clients` and `processes`, and starts it again whenever it is killed. */
 import { describeError } from "../../world/run-result.ts";
-import { type DatabaseProgram, findDatabases } from "../databases/database.ts";
+import { type DatabaseProgram, findDatabases, type InstalledDatabase } from "../databases/database.ts";
 import type { HostAim } from "../faults/host-aim.ts";
 import { drawDowntimeMs } from "../faults/kinds/lengths.ts";
 import type { AnyOptions } from "../options.ts";
@@ -9,7 +9,7 @@ import type { Identity } from "../platform/context.ts";
 import { PID_BASE } from "../platform/identity.ts";
 import { Hosts } from "../processes/hosts.ts";
 import { StepCounter } from "../clients/steps.ts";
-import { COUNTED } from "../story/story.ts";
+import { COUNTED, COUNTED_IF_USED } from "../story/story.ts";
 import type { ClientStage } from "../clients/stage.ts";
 import { UserClient } from "../clients/user-client.ts";
 import { hostNameOf } from "../tcp/addresses.ts";
@@ -39,6 +39,7 @@ export class Lives {
   databaseError: Error | null = null;
   readonly #stage: ClientStage;
   readonly #programs: readonly Program[];
+  readonly #databases = new Map<string, InstalledDatabase>();
   readonly #entryStartsMs = new Map<UserClient, number>();
   /** The lives that have got SIGTERM, each with the time from its end to the start of its successor. */
   readonly #stopping = new Map<UserClient, number>();
@@ -56,7 +57,8 @@ export class Lives {
         isDatabase: databases.has(name),
         boot: (life: UserClient) => {
           const database = databases.get(name);
-          life.machine.isSpared = main.isSpared === true;
+          // The faults of clients leave a database alone. Those of processes look at `Roles.spared`.
+          life.machine.isSpared = main.isSpared === true || database !== undefined;
           const parts = hosts.boot(name, life);
           if (database !== undefined) return () => life.serve(() => this.#serveDatabase(name, database));
           return () => life.serve((tools) => main({ ...tools, ...parts }));
@@ -72,6 +74,8 @@ export class Lives {
   }
 
   start(): void {
+    // What `begin` has written is the initial state, which no crash may lose.
+    for (const database of this.#databases.values()) database.persist();
     const programs = this.#programs.filter(({ isDatabase }) => isDatabase !== true);
     // The first step of a process may cause a fault that hits all others.
     const starts = programs.map((program) => this.#createLife(program, program.steps.client + 1));
@@ -102,13 +106,26 @@ export class Lives {
     return `${stuck.name} has not returned after isLoaded() became false${hint}`;
   }
 
-  #serveDatabase(name: string, database: DatabaseProgram): void {
-    const { run, tcp } = this.#stage;
-    const abort = (error: Error): void => {
-      this.databaseError ??= error;
-      run.fail("X1", error.message);
-    };
-    database.serve({ name, seed: run.seed, findSession: tcp.addDatabase(name, database.createDecoder), abort });
+  #serveDatabase(name: string, program: DatabaseProgram): Promise<void> {
+    if (this.#databases.has(name)) this.#stage.story.count(COUNTED_IF_USED.databaseRestarts);
+    else this.#databases.set(name, this.#installDatabase(name, program));
+    return this.#databases.get(name)!.serve();
+  }
+
+  #installDatabase(name: string, program: DatabaseProgram): InstalledDatabase {
+    const { run, tcp, story } = this.#stage;
+    return program.install({
+      name,
+      seed: run.seed,
+      findSession: tcp.addDatabase(name, program.createDecoder),
+      beginSync: (what) => this.hosts.all.get(name)!.beginLogSync(what),
+      hasLostPower: () => this.hosts.links.unpowered.has(name),
+      note: (what) => void (story.add("note", name, what).isNotable = true),
+      abort: (error) => {
+        this.databaseError ??= error;
+        run.fail("X1", error.message);
+      },
+    });
   }
 
   /** As under a supervisor, a process starts again if it has failed, or was told to stop. */

@@ -71,6 +71,7 @@ export const COUNTED_IF_USED = {
   connectionsHalfOpen: "half-open connections",
   writesSplit: "writes split into chunks",
   statements: "statements",
+  databaseRestarts: "restarts of databases",
   lockWaits: "waits for locks",
   requestsLeftOut: "requests left out",
   skippedRuns: "runs skipped by fc.pre",

@@ -50,6 +50,7 @@ export class TcpConnection {
       const wire = new Wire(hosts.stage.cluster.time, {
         isBlocked: () => this.#isBlocked(side),
         arrive: (segment) => this.#arrive(OTHER[side], segment),
+        noteBlocked: (ms) => this.#halves[side].endpoint?.noteUnacknowledged(ms),
       });
       return { station, wire, endpoint: null, latencyMs: LOOPBACK_MS, fault: undefined };
     };
@@ -76,10 +77,12 @@ export class TcpConnection {
   #createEndpoint(side: Side, owner: SocketOwner, local: TcpAddress, remote: TcpAddress): Endpoint {
     const { stage } = this.#hosts;
     const { story } = stage;
+    const { time } = stage.cluster;
     const peer = this.#shown[OTHER[side]];
     const attachment: Attachment = {
       later: (task) => owner.later(task),
-      after: (ms, task) => stage.cluster.time.after(ms, task),
+      after: (ms, task) => time.after(ms, task),
+      clock: { nowMs: () => time.trueMs, after: (ms, task) => time.at(time.nowMs + ms, task, true) },
       aroundWrite: (bytes, write) => this.#write(side, owner, bytes, write),
       mayRead: (topic) => {
         owner.take(owner.stepOf("read", topic, peer), `before it receives ${topic} from ${peer}`);

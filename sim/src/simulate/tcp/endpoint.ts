@@ -11,16 +11,16 @@
  * - It gets one event in each step, and none after it has closed this end.
  */
 import { must } from "@quorate/paxos";
-import type { TcpAddress, TcpError, TcpEvents, TcpSocket } from "../platform/tcp-stack.ts";
+import type { KeepAliveSettings, TcpAddress, TcpError, TcpEvents, TcpSocket } from "../platform/tcp-stack.ts";
 import type { Ending } from "../story/connections.ts";
+import { KeepAlive } from "./keep-alive.ts";
 import type { Data, Segment } from "./wire.ts";
 
 /** What the buffers of both machines hold in one direction. */
 const WINDOW_BYTES = 256 * 1024;
 /** The default of Linux. */
 const CONNECT_MS_MAX = 127_000;
-/** As libuv sets them. */
-const PROBES = { everyMs: 1_000, most: 10 };
+const HANDSHAKE_EVERY_MS = 1_000;
 
 /** What an end needs of its process and its connection. */
 export interface Attachment {
@@ -28,6 +28,8 @@ export interface Attachment {
   later(task: () => void): void;
   /** Starts a timer of the machine, which ignores pauses. */
   after(ms: number, task: () => void): void;
+  /** The same on the machine's clock, which also counts skipped time. */
+  readonly clock: { nowMs(): number; after(ms: number, task: () => void): void };
   /** Takes the steps around a write, at which faults strike. `write` gets the topic of the bytes. */
   aroundWrite(bytes: Uint8Array, write: (topic: string) => void): void;
   /** Takes the step before a read. Returns false if the process no longer runs. */
@@ -58,15 +60,14 @@ export class Endpoint implements TcpSocket {
   #pending: Data | null = null;
   #windowBytes = WINDOW_BYTES;
   #hasSentFin = false;
-  #probing: { readonly idleMs: number } | null = null;
-  #silentMs = 0;
+  #keepAlive: KeepAlive | null = null;
 
   constructor(attachment: Attachment, state: "connecting" | "open", local: TcpAddress, remote: TcpAddress) {
     this.#attachment = attachment;
     this.#state = state;
     this.local = local;
     this.remote = remote;
-    if (state === "connecting") this.#repeatHandshake(PROBES.everyMs);
+    if (state === "connecting") this.#repeatHandshake(HANDSHAKE_EVERY_MS);
   }
 
   get pendingBytes(): number {
@@ -95,15 +96,23 @@ export class Endpoint implements TcpSocket {
     this.#planRead();
   }
 
-  keepAlive(idleMs: number | null): void {
-    const probing = idleMs === null ? null : { idleMs };
-    this.#probing = probing;
-    const tick = (): void => {
-      if (this.#probing !== probing || this.#isGone) return;
-      this.#probe(probing!.idleMs);
-      this.#attachment.after(PROBES.everyMs, tick);
-    };
-    if (probing !== null) this.#attachment.after(PROBES.everyMs, tick);
+  keepAlive(settings: KeepAliveSettings | null): void {
+    const attachment = this.#attachment;
+    this.#keepAlive?.stop();
+    this.#keepAlive = null;
+    if (settings === null || this.#isGone) return;
+    this.#keepAlive = new KeepAlive(settings, {
+      ...attachment.clock,
+      isReachable: () => attachment.isReachable(),
+      isLoaded: () => attachment.isLoaded(),
+      probe: () => attachment.answer({ type: "probe" }),
+      giveUp: () => this.#fail("ETIMEDOUT"),
+    });
+  }
+
+  /** Learns for how long its segments have met a blocked route. */
+  noteUnacknowledged(ms: number): void {
+    this.#keepAlive?.noteUnacknowledged(ms);
   }
 
   shutdown(): void {
@@ -118,6 +127,7 @@ export class Endpoint implements TcpSocket {
     else if (how !== "reset" && this.#inbox.length === 0) this.shutdown();
     else if (this.#error === null) this.#attachment.send({ type: "reset" });
     this.#state = "closed";
+    this.#keepAlive?.stop();
     this.#inbox = [];
     this.#pending = null;
     this.#attachment.noteClosed(how === "death" || how === "power-cut" ? "died" : (this.#error ?? "closed"));
@@ -133,7 +143,7 @@ export class Endpoint implements TcpSocket {
       return;
     }
     if (segment.type === "probe") return;
-    this.#silentMs = 0;
+    this.#keepAlive?.noteHeard();
     if (segment.type === "data") this.#inbox.push(segment);
     else if (segment.type === "fin") this.#end = "EOF";
     else {
@@ -146,6 +156,7 @@ export class Endpoint implements TcpSocket {
   #fail(error: TcpError): void {
     if (this.#isGone) return;
     this.#error = error;
+    this.#keepAlive?.stop();
     this.#attachment.abandon();
     if (this.#state === "connecting") return this.#tell((events) => events.connected(error));
     this.#end ??= error;
@@ -164,11 +175,11 @@ export class Endpoint implements TcpSocket {
 
   /** A probe stands for the repeated SYN: a server that has accepted and then lost the connection answers with a reset. */
   #repeatHandshake(waitedMs: number): void {
-    this.#attachment.after(PROBES.everyMs, () => {
+    this.#attachment.after(HANDSHAKE_EVERY_MS, () => {
       if (this.#state !== "connecting" || this.#isGone) return;
       if (waitedMs >= CONNECT_MS_MAX) return this.#fail("ETIMEDOUT");
       this.#attachment.answer({ type: "probe" });
-      this.#repeatHandshake(waitedMs + PROBES.everyMs);
+      this.#repeatHandshake(waitedMs + HANDSHAKE_EVERY_MS);
     });
   }
 
@@ -179,17 +190,6 @@ export class Endpoint implements TcpSocket {
     this.#windowBytes -= size;
     this.#pending = size === data.bytes.length ? null : { ...data, bytes: data.bytes.subarray(size) };
     this.#attachment.send({ ...data, bytes: data.bytes.subarray(0, size) });
-  }
-
-  /** After the load, a probe does not wait for its time, or a process that it would wake would count as stuck. */
-  #probe(idleMs: number): void {
-    this.#silentMs += PROBES.everyMs;
-    if (!this.#attachment.isReachable()) {
-      if (this.#silentMs >= idleMs + PROBES.most * PROBES.everyMs) this.#fail("ETIMEDOUT");
-    } else if (this.#silentMs >= idleMs || !this.#attachment.isLoaded()) {
-      this.#silentMs = 0;
-      this.#attachment.answer({ type: "probe" });
-    }
   }
 
   #tell(event: (events: TcpEvents) => void): void {

@@ -15,6 +15,8 @@ const RETRY_MS = { first: 200, most: 1_000 };
 interface Route {
   isBlocked(): boolean;
   arrive(segment: Segment): void;
+  /** Learns for how long the oldest segment has been retransmitted in vain. */
+  noteBlocked(ms: number): void;
 }
 
 export class Wire {
@@ -57,8 +59,8 @@ export class Wire {
     for (const { segment } of due) this.#route.arrive(segment);
   }
 
-  /** Linux gives up after 924 s, which is longer than any run. */
   #retry(): void {
+    this.#route.noteBlocked(this.#blockedMs);
     const waitMs = Math.min(RETRY_MS.most, RETRY_MS.first + this.#blockedMs);
     this.#blockedMs += waitMs;
     this.#time.after(waitMs, () => this.#deliver());

@@ -1,4 +1,5 @@
-import { appendFileSync, existsSync, readdirSync, realpathSync } from "node:fs";
+import { appendFileSync, existsSync, readdirSync, realpathSync, rmSync } from "node:fs";
+import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import type { Link } from "../link.ts";
 import type { Lockstep } from "../lockstep.ts";
@@ -9,10 +10,20 @@ import { encodeQuery, encodeStartup, Frames, readRow } from "./messages.ts";
 
 const DEBIAN_FOLDER = "/usr/lib/postgresql";
 const PORT = 5432;
+const SOCKET_NAME = `.s.PGSQL.${PORT}`;
+/** The defaults of Linux, for which Postgres's settings have 0. */
+const KEEP_ALIVE = { idleSeconds: 7_200, intervalSeconds: 75, probes: 9 };
+/** `ALTER SYSTEM` cannot override these. The library sees a commit by its `fdatasync`, and lets no sync reach the real disk. */
+const FIXED_SETTINGS = [
+  "restart_after_crash=off",
+  "logging_collector=off",
+  "log_destination=stderr",
+  "fsync=on",
+  "wal_sync_method=fdatasync",
+];
 
 /** Defaults that make runs cheap. `ALTER SYSTEM` in `setUp` overrides them. */
 const SETTINGS = `
-fsync = off
 full_page_writes = off
 shared_buffers = 16MB
 autovacuum = off
@@ -20,7 +31,6 @@ jit = off
 max_parallel_workers_per_gather = 0
 max_logical_replication_workers = 0
 bgwriter_delay = 10s
-wal_writer_delay = 10s
 log_checkpoints = off
 # The other kinds of shared memory outlive a killed server.
 dynamic_shared_memory_type = mmap
@@ -29,9 +39,11 @@ dynamic_shared_memory_type = mmap
 export const POSTGRES: ServerKind = {
   name: "Postgres",
   port: PORT,
-  keepAliveMs: 7_200_000,
+  log: { pattern: "pg_wal/0*", folder: "pg_wal", isPreallocated: true },
+  // The fast shutdown. After SIGTERM, it would wait for all clients to leave.
+  stopSignal: constants.signals.SIGINT,
   refusesRoot: true,
-  socketName: `.s.PGSQL.${PORT}`,
+  socketName: SOCKET_NAME,
   packageName: "postgresql",
   createDecoder: (listener) => new PostgresDecoder(listener),
 
@@ -58,11 +70,27 @@ export const POSTGRES: ServerKind = {
   },
 
   listArguments: ({ dataFolder, socketFolder }, access) => [
-    ...["-D", dataFolder, "-c", "restart_after_crash=off", "-c", "logging_collector=off"],
+    ...["-D", dataFolder, ...FIXED_SETTINGS.flatMap((setting) => ["-c", setting])],
     ...(access === null
       ? ["-h", "", "-p", String(PORT), "-k", socketFolder]
       : ["-h", "127.0.0.1", "-p", String(access.port), "-k", ""]),
   ],
+
+  prepareStart({ dataFolder, socketFolder }) {
+    rmSync(join(socketFolder, `${SOCKET_NAME}.lock`), { force: true });
+    // It names a segment of shared memory, whose id another program may have got since.
+    rmSync(join(dataFolder, "postmaster.pid"), { force: true });
+    return {
+      keepAliveOf: (session) => ({
+        idleMs: 1000 * (session.tcp_keepalives_idle || KEEP_ALIVE.idleSeconds),
+        intervalMs: 1000 * (session.tcp_keepalives_interval || KEEP_ALIVE.intervalSeconds),
+        probes: session.tcp_keepalives_count || KEEP_ALIVE.probes,
+        userTimeoutMs: session.tcp_user_timeout || undefined,
+        isImpatient: false,
+      }),
+      describeLoss: (hasLostLog) => (hasLostLog ? "recovers without the unsynced end of its log" : null),
+    };
+  },
 
   urlOf: ({ port, password }) => `postgres://postgres:${password}@127.0.0.1:${port}/app`,
 
@@ -90,6 +118,8 @@ async function findBlockers(lockstep: Lockstep, pid: number): Promise<readonly n
     observers.set(lockstep, link);
     link.write(encodeStartup({ user: "postgres", database: "postgres", replication: "database" }));
   }
+  // An earlier question may have been answered late, because it has met the lock of a session in a delay.
+  link.take();
   link.write(encodeQuery(`SELECT unnest(pg_blocking_pids(${pid}))`));
   await lockstep.settle();
   const frames = new Frames();

@@ -1,6 +1,6 @@
 /** Stands in for the native handle of a `net.Socket`. Its public members are those that Node uses. */
 import { reportEscape } from "../context.ts";
-import type { TcpSocket } from "../tcp-stack.ts";
+import type { KeepAliveSettings, TcpSocket } from "../tcp-stack.ts";
 import { closeParser } from "./http-parser.ts";
 import { copyAddress, Handle, type Request, setStreamState, statusOf } from "./internals.ts";
 import { adviseOnTarget, USES_NETWORK } from "./limits.ts";
@@ -8,6 +8,8 @@ import { adviseOnTarget, USES_NETWORK } from "./limits.ts";
 const READ_BYTES_MAX = 64 * 1024;
 /** The default of Linux. */
 const KEEP_ALIVE_SECONDS = 7_200;
+/** As libuv sets them. After the load, a probe does not wait for its time, or a process that it would wake would count as stuck. */
+const PROBES = { intervalMs: 1_000, probes: 10, isImpatient: true };
 
 /** Node 26 passes no request. For a pending write, it expects a new one in place of the status. */
 type WriteResult = number | Request;
@@ -23,7 +25,7 @@ export class StreamHandle extends Handle {
   #writeRequest: Request | null = null;
   #userBuffer: Uint8Array | null = null;
   #localPort = 0;
-  #keepAliveMs: number | null = null;
+  #keepAlive: KeepAliveSettings | null = null;
   readonly #cleanUp = (): void => closeParser(this);
 
   constructor(accepted?: TcpSocket) {
@@ -76,8 +78,8 @@ export class StreamHandle extends Handle {
   }
 
   setKeepAlive(isOn: boolean, seconds: number): number {
-    this.#keepAliveMs = isOn ? 1000 * (seconds || KEEP_ALIVE_SECONDS) : null;
-    if (this.#connectRequest === null) this.#socket?.keepAlive(this.#keepAliveMs);
+    this.#keepAlive = isOn ? { ...PROBES, idleMs: 1000 * (seconds || KEEP_ALIVE_SECONDS) } : null;
+    if (this.#connectRequest === null) this.#socket?.keepAlive(this.#keepAlive);
     return 0;
   }
 
@@ -165,7 +167,7 @@ export class StreamHandle extends Handle {
   #endConnect(error: string | null): void {
     const request = this.#connectRequest!;
     this.#connectRequest = null;
-    this.#socket?.keepAlive(this.#keepAliveMs);
+    this.#socket?.keepAlive(this.#keepAlive);
     request.oncomplete(statusOf(error), this, request, true, true);
   }
 

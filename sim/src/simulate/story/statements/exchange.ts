@@ -11,6 +11,10 @@ export interface Exchange {
   blockers?: readonly { readonly name: string }[];
   /** Whether it has arrived behind a statement that waits. */
   isQueued?: boolean;
+  /** Whether the server has taken time for it, as for the sync of its commit. */
+  hasTakenTime?: boolean;
+  /** Whether a statement of another connection has arrived before its end. */
+  isOverlapped?: boolean;
   result?: Result;
   answeredAtMs?: number;
   receivedAtMs?: number;

@@ -2,7 +2,8 @@
  * Tells the statements of one connection to a database, in the story and in the picture.
  *
  * A statement and its result share one line, which stands where the statement has arrived. A statement that waits has a
- * second line where it ends, because that is when it takes effect.
+ * second line where it ends, because that is when it takes effect. One that only takes time, as a commit does, says when it
+ * ends if another statement has arrived meanwhile, and so has not seen its changes.
  */
 import { showTimeSpan } from "../../../world/facts/show-time-span.ts";
 import type { Connection, Ending, Side } from "../connections.ts";
@@ -14,6 +15,8 @@ import { showLine, STATEMENT_LENGTH } from "./show-line.ts";
 
 /** A report mentions the delay of a statement or reply only if it is at least this long. */
 const FAR_MS = 100;
+/** A report mentions a session that has outlived its client for at least this long. */
+const ORPHAN_MS = 2_000;
 
 interface PreparedWrite {
   readonly topic: string;
@@ -40,6 +43,8 @@ export class Session {
   readonly #closed = new Set<Side>();
   /** The statement that names the write being decoded: its last one that is not routine, or else its last one. */
   #named: Statement | undefined;
+  /** Whether a statement of the user's code has reached the server. */
+  #hasWorked = false;
   readonly #topics: Record<Side, string> = { client: "a login", server: "the reply to a login" };
 
   constructor(story: Story, connection: Connection, createDecoder: CreateDecoder, names: ConnectionNames) {
@@ -103,6 +108,7 @@ export class Session {
     this.#closed.add(side);
     this.#names.close(this.#number);
     if (side === "client" && how === "ECONNREFUSED") this.#story.add("traffic", client, `→ ${server}:${port}: ${how}`);
+    if (side === "client" && this.#hasWorked && !this.#closed.has("server")) this.#tellOfOrphan();
     if (side === "server" && this.#decoder.isInTransaction)
       this.#tell(server, "a lost connection", () => ({
         what: `loses the connection of ${this.name} within a transaction`,
@@ -121,6 +127,17 @@ export class Session {
       running.blockers = blockers;
       if (blockers.length > 0) this.#story.count(COUNTED_IF_USED.lockWaits);
     };
+  }
+
+  /** Learns that the running statement takes time, without a wait for a lock. */
+  noteWork(): void {
+    for (const exchange of this.#open.values()) if (exchange.arrivedAtMs !== undefined) exchange.hasTakenTime = true;
+  }
+
+  /** Such as `the COMMIT of web`. */
+  nameRunning(): string | undefined {
+    const running = this.#findRunning();
+    return running && `the ${running.statement.topic} of ${this.#connection.client}`;
   }
 
   /** Names the statement at which the server works, unless that only waits. */
@@ -168,6 +185,7 @@ export class Session {
     if (exchange.arrivedAtMs !== undefined || this.#story.isOver) return;
     exchange.arrivedAtMs = this.#story.nowMs;
     if (!exchange.statement.isRoutine) this.#story.count(COUNTED_IF_USED.statements);
+    this.#hasWorked ||= !exchange.statement.isRoutine;
     this.#story.exchanges.push(exchange);
     this.#tell(this.#connection.client, exchange.statement.topic, () => this.#describeArrival(exchange));
   }
@@ -181,6 +199,7 @@ export class Session {
     exchange.result = result;
     this.#story.tally.statements.noteResult(this.#connection, statement, result);
     exchange.answeredAtMs = this.#story.nowMs;
+    if (exchange.hasTakenTime === true) exchange.isOverlapped = this.#isOverlapped(exchange);
     if (this.#open.delete(statement) && hasWaited(exchange)) {
       const waited = showTimeSpan(exchange.answeredAtMs - exchange.arrivedAtMs!);
       this.#tell(this.#connection.client, statement.topic, () => ({
@@ -194,6 +213,21 @@ export class Session {
       if (!this.#story.isOver) exchange.receivedAtMs = this.#story.nowMs;
     };
     this.#arrivals.client.push({ offset, arrive });
+  }
+
+  #tellOfOrphan(): void {
+    const closedAtMs = this.#story.nowMs;
+    this.#tell(this.#connection.server, "a lost connection", () => ({
+      what: `does not notice that ${this.name} is gone, and keeps its session until the keep-alive probes fail`,
+      isNotable: true,
+      isHidden: this.#closed.has("server") || this.#story.nowMs - closedAtMs < ORPHAN_MS,
+    }));
+  }
+
+  #isOverlapped(exchange: Exchange): boolean {
+    const { exchanges } = this.#story;
+    const later = exchanges.slice(exchanges.lastIndexOf(exchange) + 1);
+    return later.some(({ statement }) => !statement.isRoutine && !this.#exchanges.has(statement));
   }
 
   #push(message: Result, offset: number): void {
@@ -216,7 +250,7 @@ export class Session {
     const lateness = tookMs < FAR_MS ? "" : ` (sent ${showTimeSpan(tookMs)} earlier)`;
     const names = blockers.map(({ name }) => name);
     const wait = names.length === 0 ? "waits" : `waits for ${names.join(" and ")}`;
-    const ending = hasWaited(exchange) ? wait : this.#showEnd(exchange);
+    const ending = hasWaited(exchange) ? wait : this.#showEnd(exchange) + showDuration(exchange);
     return {
       what: `${this.#arrow} ${this.#show(statement)} → ${ending}${lateness}`,
       isNotable: hasWaited(exchange) ? names.length > 0 : isNotable(exchange),
@@ -255,6 +289,12 @@ export class Session {
 
 function hasWaited({ blockers, isQueued, arrivedAtMs, answeredAtMs }: Exchange): boolean {
   return (blockers !== undefined || isQueued === true) && answeredAtMs !== arrivedAtMs;
+}
+
+function showDuration({ hasTakenTime, isOverlapped, arrivedAtMs, answeredAtMs }: Exchange): string {
+  if (hasTakenTime !== true || answeredAtMs === undefined) return "";
+  const tookMs = answeredAtMs - arrivedAtMs!;
+  return isOverlapped === true || tookMs >= FAR_MS ? `, ends after ${showTimeSpan(tookMs)}` : "";
 }
 
 function isNotable({ result, receivedAtMs }: Exchange): boolean {

@@ -62,3 +62,8 @@ export async function withRedis(url, action) {
     redis.disconnect();
   }
 }
+
+/** For a Redis that is the only store of its data. With the default settings, a crash loses acknowledged writes. */
+export function syncEachWrite(url) {
+  return withRedis(url, (redis) => redis.config("SET", "appendonly", "yes", "appendfsync", "always"));
+}

@@ -2,12 +2,12 @@
 // The corrected version keeps each job in an active list until it is done, so every accepted job eventually runs.
 // Report: https://github.com/RichardKnop/machinery/issues/692
 import assert from "node:assert/strict";
-import { balance, eventually, request, think, twoInstances, withRedis } from "../helpers.mjs";
+import { balance, eventually, request, syncEachWrite, think, twoInstances, withRedis } from "../helpers.mjs";
 
 export const database = "redis";
 export const services = twoInstances;
 
-export async function setUp() {}
+export const setUp = syncEachWrite;
 
 export async function client(urls, index, notes) {
   for (let step = 0; step < 30; step++) {

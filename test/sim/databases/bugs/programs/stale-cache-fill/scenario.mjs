@@ -2,12 +2,12 @@
 // The corrected version fills the cache only if the generation is unchanged, so pages show all acknowledged comments.
 // Report: https://github.com/dust-tt/dust/pull/31576
 import assert from "node:assert/strict";
-import { balance, request, think, twoInstances, withRedis } from "../helpers.mjs";
+import { balance, request, syncEachWrite, think, twoInstances, withRedis } from "../helpers.mjs";
 
 export const database = "redis";
 export const services = twoInstances;
 
-export async function setUp() {}
+export const setUp = syncEachWrite;
 
 export async function client(urls, index, notes) {
   for (let step = 0; step < 20; step++) {

@@ -2,12 +2,13 @@
 // The corrected version fails the request instead of reconnecting, so every acknowledged item stays in the cart.
 // Report: https://github.com/redis/ioredis/issues/1686
 import assert from "node:assert/strict";
-import { balance, request, think, twoInstances, withRedis } from "../helpers.mjs";
+import { balance, request, syncEachWrite, think, twoInstances, withRedis } from "../helpers.mjs";
 
 export const database = "redis";
 export const services = twoInstances;
 
 export async function setUp(url) {
+  await syncEachWrite(url);
   await withRedis(url, (redis) => redis.set("cart", "[]"));
 }
 

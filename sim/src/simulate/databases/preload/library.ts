@@ -5,33 +5,15 @@
  *   and the addresses of jemalloc's heap.
  * - Where a process would wait, it reports `IDLE` to `lockstep.ts`, and sleeps until it gets a turn. It blocks all signals
  *   meanwhile, and its sender reports each signal, so a process runs only in its turns.
+ * - The other files of this folder add its log, the hooks of Postgres, and a fence against the real world.
  *
  * Without `QUORATE_CONTROL`, as during `setUp`, processes run freely, and the date stands still unless they sleep.
  * Allocators read the clock before any constructor has run, so the library uses system calls in place of `dlsym`.
  */
-
-/** A record is three 64-bit integers: its kind, and two values. */
-export const RECORD_BYTES = 24;
-
-export const RecordKind = {
-  /** From a new process: its pid. */
-  hello: 1,
-  /** The pid of the sender's new child. */
-  forked: 2,
-  /** The pid of the process that the sender has signalled. */
-  signalled: 3,
-  /** When the sender needs a turn at the latest, or 0; and its CPU time so far. Both are in microseconds. */
-  idle: 4,
-  /** The sender has found the buffer of a connection full. */
-  blocked: 5,
-  /** To a parent: the pid of a child that is exiting. */
-  reap: 6,
-  /** To an idle process: the time in microseconds. */
-  turn: 7,
-} as const;
-
-/** The pid of the main process. It exceeds Linux's limit, so a virtual pid never names a real process. */
-export const FIRST_PID = 5_000_000;
+import { FENCE_SOURCE } from "./fence.ts";
+import { LOG_SOURCE } from "./log.ts";
+import { POSTGRES_SOURCE } from "./postgres.ts";
+import { DELAYS, FIRST_PID, RecordKind } from "./records.ts";
 
 export const PRELOAD_SOURCE: string = String.raw`
 #define _GNU_SOURCE
@@ -40,6 +22,10 @@ export const PRELOAD_SOURCE: string = String.raw`
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <netdb.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -53,6 +39,7 @@ export const PRELOAD_SOURCE: string = String.raw`
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
+#include <sys/uio.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -61,15 +48,18 @@ export const PRELOAD_SOURCE: string = String.raw`
 enum { ${Object.entries(RecordKind)
   .map(([name, kind]) => `${name.toUpperCase()} = ${kind}`)
   .join(", ")} };
+enum { ${DELAYS.join(", ").toUpperCase()} };
 enum { FIRST_PID = ${FIRST_PID}, PIDS_MAX = 1 << 20, NEVER = 0 };
 struct record { int64_t kind, first, second; };
 
 static int64_t now_us, alarm_us = NEVER;
 static uint64_t seed, draws;
-static int own_pid = FIRST_PID, forks, control = -1, runs_freely;
+static int own_pid = FIRST_PID, forks, control = -1, runs_freely, statements_since_wait;
 static struct sockaddr_un control_address = { AF_UNIX };
 /* Shared by all processes, and indexed by the virtual pid. An entry is 0 once its process is reaped. */
 static pid_t *real_pids;
+
+static void hook_session(void), report_settings(void);
 
 static pid_t real_pid_of(int64_t pid) {
   return pid >= FIRST_PID && pid < FIRST_PID + PIDS_MAX ? real_pids[pid - FIRST_PID] : 0;
@@ -94,7 +84,7 @@ static void join(void) {
   if (control_address.sun_path[0] == 0) return;
   if (control >= 0) close(control);
   control = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (connect(control, (struct sockaddr *)&control_address, sizeof control_address) != 0) leave();
+  if (syscall(SYS_connect, control, &control_address, sizeof control_address) != 0) leave();
   report(HELLO, own_pid, 0);
 }
 
@@ -109,6 +99,7 @@ static void await_turn(int64_t due_us) {
   if (alarm_us != NEVER && (due_us == NEVER || alarm_us < due_us)) due_us = alarm_us;
   struct timespec cpu;
   syscall(SYS_clock_gettime, CLOCK_PROCESS_CPUTIME_ID, &cpu);
+  report_settings();
   report(IDLE, due_us, cpu.tv_sec * 1000000 + cpu.tv_nsec / 1000);
   struct record record;
   do {
@@ -116,6 +107,7 @@ static void await_turn(int64_t due_us) {
     /* Once the child is a zombie, its sockets are closed, and SIGCHLD is pending. */
     siginfo_t info;
     if (record.kind == REAP) waitid(P_PID, real_pid_of(record.first), &info, WEXITED | WNOWAIT);
+    if (record.kind == SIGNAL) raise(record.first);
   } while (record.kind != TURN);
   now_us = record.first;
   if (alarm_us != NEVER && now_us >= alarm_us) {
@@ -123,6 +115,11 @@ static void await_turn(int64_t due_us) {
     raise(SIGALRM);
   }
   sigprocmask(SIG_SETMASK, &before, NULL);
+}
+
+static void take_time(int delay) {
+  report(DELAYED, delay, 0);
+  await_turn(NEVER);
 }
 
 static int is_awake(int tasks, const char *id) {
@@ -154,6 +151,10 @@ static int has_busy_thread(void) {
   return is_busy;
 }
 
+static void await_threads(void) {
+  while (has_busy_thread()) syscall(SYS_sched_yield);
+}
+
 /* The result of a wait that has found no event after a turn. */
 static int end_wait(int64_t due_us) {
   if (due_us != NEVER && now_us >= due_us) return 0;
@@ -178,7 +179,8 @@ int epoll_wait(int set, struct epoll_event *events, int count_max, int timeout_m
   int64_t due_us = timeout_ms < 0 ? NEVER : now_us + timeout_ms * 1000LL;
   if (!takes_turns()) return wait_in_real_time(set, events, count_max, due_us);
   /* Redis 8 answers FLUSHDB only when a thread has freed the keys. */
-  while (has_busy_thread()) syscall(SYS_sched_yield);
+  await_threads();
+  statements_since_wait = 0;
   int count = epoll_pwait(set, events, count_max, 0, NULL);
   if (count != 0 || timeout_ms == 0) return count;
   await_turn(due_us);
@@ -272,7 +274,10 @@ pid_t fork(void) {
   draws = 0;
   join();
   /* Beside another process, the child could meet a held spinlock, and sleep in one run only. */
-  if (takes_turns()) await_turn(now_us);
+  if (takes_turns()) {
+    await_turn(now_us);
+    hook_session();
+  }
   sigprocmask(SIG_SETMASK, &before, NULL);
   return 0;
 }
@@ -335,10 +340,21 @@ void uuid_generate_random(unsigned char *bytes) {
   bytes[8] = (bytes[8] & 0x3f) | 0x80;
 }
 
+/* ---- The real world ---- */
+${FENCE_SOURCE}
+/* ---- The log ---- */
+${LOG_SOURCE}
+/* ---- The sessions of Postgres ---- */
+${POSTGRES_SOURCE}
+/* ---- Files and memory ---- */
+
 /* Redis seeds its hash tables from this file. */
 static FILE *open_stream(const char *function, const char *path, const char *mode) {
   static unsigned char bytes[256];
   FILE *(*real_open)(const char *, const char *) = dlsym(RTLD_NEXT, function);
+  if (!may_open_stream(path, mode)) return NULL;
+  /* A child of Redis measures its memory here, for INFO. */
+  if (strcmp(path, "/proc/self/smaps") == 0) return real_open("/dev/null", mode);
   /* Valkey reads the processor's counter as its clock if this file has the flag constant_tsc. */
   if (strcmp(path, "/proc/cpuinfo") == 0) return real_open("/dev/null", mode);
   if (strcmp(path, "/dev/urandom") != 0) return real_open(path, mode);
@@ -353,7 +369,10 @@ FILE *virtual_fopen64(const char *path, const char *mode) { return open_stream("
 /* The reply to Redis's INFO has the resident size from this file, and the CPU time. */
 int virtual_open64(const char *path, int flags, mode_t mode) __asm__("open64");
 int virtual_open64(const char *path, int flags, mode_t mode) {
-  return openat(AT_FDCWD, strcmp(path, "/proc/self/stat") == 0 ? "/dev/null" : path, flags, mode);
+  if (!may_open(path, flags)) return -1;
+  int file = openat(AT_FDCWD, strcmp(path, "/proc/self/stat") == 0 ? "/dev/null" : path, flags, mode);
+  note_opened(file, path);
+  return file;
 }
 int virtual_open(const char *path, int flags, mode_t mode) __asm__("open");
 int virtual_open(const char *path, int flags, mode_t mode) { return virtual_open64(path, flags, mode); }
@@ -384,8 +403,9 @@ int virtual_getrusage(int who, struct rusage *usage) {
 }
 
 __attribute__((constructor)) static void begin(void) {
-  /* The programs that the server starts are real. */
-  unsetenv("LD_PRELOAD");
+  strncpy(folder, getenv("QUORATE_FOLDER"), sizeof folder - 1);
+  strncpy(refusal_path, getenv("QUORATE_REFUSAL"), sizeof refusal_path - 1);
+  strncpy(log_pattern, getenv("QUORATE_LOG"), sizeof log_pattern - 1);
   now_us = atoll(getenv("QUORATE_NOW_US"));
   seed = atoll(getenv("QUORATE_SEED"));
   real_pids = mmap(NULL, PIDS_MAX * sizeof *real_pids, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
