@@ -51,8 +51,8 @@ describe("a report of Postgres", { skip: lacksPostgres }, () => {
       "client 1 → db: SELECT '\\u{1b}[2J' AS control → {control: '\\x1b5b324a'}",
       "client 2 → db: DELETE FROM accounts → waits for client 1",
       "client 1 → db: SELECT 1 / 0 → error 22012: division by zero",
-      "client 2 → db: DELETE accounts, after waiting 1 s → 3 rows",
       "client 1 → db: COMMIT → rolled back",
+      "client 2 → db: DELETE accounts, after waiting 1 s → 3 rows",
     ]);
   });
 
