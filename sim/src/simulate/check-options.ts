@@ -32,6 +32,7 @@ const settings = argument.options({
   sharedFolders: argument.listOf(folder),
   args: argument.listOf((value) => (typeof value === "string" ? "" : "a string")),
   cwd: folder,
+  host: argument.text(1),
   spared: (value) => (typeof value === "boolean" ? "" : "true or false"),
 });
 const oneProcess: argument.ArgumentRule = (value) => {
@@ -50,6 +51,7 @@ const ARGUMENTS = {
     app: argument.fields({}),
     deploys: argument.listOf(argument.fields({})),
     begin: argument.callback,
+    sharedFolders: argument.listOf(folder),
     clients: argument.listOf(argument.callback),
     processes,
     invariants: argument.listOf(argument.callback),
@@ -112,7 +114,19 @@ function checkReleases(options: SimulationOptions, refuse: Refuse): void {
 export function compileOptions(caller: string, options: SimulationOptions): AnyOptions {
   const compiled = withCompiledModules(options);
   checkDatabases(compiled, refuserOf(caller));
+  checkHosts(compiled, refuserOf(caller));
   return compiled;
+}
+
+function checkHosts({ processes = {} }: AnyOptions, refuse: Refuse): void {
+  const all = Object.entries(processes);
+  for (const [name, { host }] of all.filter(([, { isSpared }]) => isSpared)) {
+    const [other] = all.find(([, each]) => each.host === host && !each.isSpared) ?? [];
+    if (other !== undefined)
+      refuse(
+        `"${name}" is spared, but a power loss of "${other}" would hit their host "${host}". Spare both or neither.`,
+      );
+  }
 }
 
 function checkDatabases(options: AnyOptions, refuse: Refuse): void {

@@ -66,6 +66,11 @@ export interface SimulationOptions {
   readonly invariants?: readonly ((quorate: Quorate, tools: ClientTools) => Promise<string | null | void>)[];
   /** Runs before the faults and the clients of each run. It must reset the variables that outlive a run. */
   readonly begin?: (quorate: Quorate, tools: ClientTools) => void | Promise<void>;
+  /**
+   * The real folders that a run may change. Writes there get no faults, and outlast the run. All other writes stay on the
+   * simulated host of their client or process, which starts with the files that `begin` has written. The default is none.
+   */
+  readonly sharedFolders?: readonly (string | URL)[];
   /** The exports of an application's file, as from `import * as app`. It is deployed before `begin`. */
   readonly app?: object;
   /** Later releases of `app`. In each run, they are deployed in this order, at random times under load. */
@@ -123,9 +128,11 @@ export interface ProcessOptions {
   /** If true, no fault kills or pauses it, or sets its clock. Its messages and connections still fail. */
   readonly spared?: boolean;
   /**
-   * Real folders that it shares with the test. Its writes there are real, and get no faults. All others stay on its
-   * simulated host: with this setting, even if it is empty, so do the synchronous writes of a `main`.
+   * The machine that it runs on. Processes with the same `host` share their files, their wall clock and `os.hostname()`, and
+   * lose power together. Each keeps its own name and ports in the network. The default is the name of the process.
    */
+  readonly host?: string;
+  /** Like the option `sharedFolders` of the simulation, but only for this process, `begin` and the invariants. */
   readonly sharedFolders?: readonly (string | URL)[];
 }
 
@@ -135,6 +142,8 @@ export interface CompiledProcess {
   readonly code?: string;
   readonly isSpared?: boolean;
   readonly isEntry?: boolean;
+  readonly host?: string;
+  readonly sharedFolders?: readonly (string | URL)[];
   /** The function that the user has given, by which a run recognizes a database. */
   readonly given?: object;
 }

@@ -33,6 +33,7 @@ export class MachineClocks {
   #activeSleeps = 0;
   #asleepFromMs = 0;
   #sleepCount = 0;
+  #sameWallClock: MachineClocks[] = [this];
   #hasAlwaysKeptDriftBound = true;
   /** The wall clock at the start, and after each jump or change of its rate. */
   readonly wallHistory: { readonly trueMs: number; readonly wallMs: number; readonly rate: number }[];
@@ -137,8 +138,17 @@ export class MachineClocks {
 
   /** Sets the wall clock forward by `ms`, or back if negative. */
   jumpWallClock(ms: number): void {
-    this.#wallBaseMs += ms;
-    this.#recordWall();
+    for (const clocks of this.#sameWallClock) {
+      clocks.#wallBaseMs += ms;
+      clocks.#recordWall();
+    }
+  }
+
+  /** Sets the wall clock to that of `other`. From now on, a jump of either moves both. */
+  shareWallClock(other: MachineClocks): void {
+    this.jumpWallClock(other.wallMs() - this.wallMs());
+    this.#sameWallClock = other.#sameWallClock;
+    this.#sameWallClock.push(this);
   }
 
   #recordWall(): void {

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "quorate";
-import { findFailure } from "quorate/sim";
+import { findFailure, simulate } from "quorate/sim";
 import { replicateSqlite, sqliteStore } from "quorate/sqlite";
 import { writeProject } from "./modules/project.ts";
 
@@ -29,7 +29,6 @@ test("a write to a real database fails the run, and changes nothing", async (t) 
     () => new DatabaseSync(path).exec("DROP TABLE orders"),
     () => real.prepare("DELETE FROM orders RETURNING id").all(),
     () => prepared.run(),
-    () => new DatabaseSync(":memory:").exec(`ATTACH '${path}' AS shop; DELETE FROM shop.orders`),
   ]) {
     const { failure } = await findFailure({
       ...CALM,
@@ -72,8 +71,10 @@ test("the database of an entry is private, and a crash keeps exactly its commits
   assert.equal(real.prepare(COUNT).get().count, 1);
 });
 
-test("a run may read a real database, and write to memory, to a new file and to a copy", async (t) => {
-  const { folder, path, real } = createShop(t);
+test("a run may read a real database, and write to memory and to the files of a shared folder", async (t) => {
+  const { folder: outer, path, real } = createShop(t);
+  const folder = join(outer, "shared");
+  mkdirSync(folder);
   async function client() {
     assert.equal(real.prepare(COUNT).get().count, 1);
     for (const name of [":memory:", join(folder, "new.db"), join(folder, "copy.db")]) {
@@ -83,8 +84,34 @@ test("a run may read a real database, and write to memory, to a new file and to 
     }
   }
   const begin = () => copyFileSync(path, join(folder, "copy.db"));
-  const { failure } = await findFailure({ ...CALM, begin, clients: [client] });
+  const { failure } = await findFailure({ ...CALM, begin, clients: [client], sharedFolders: [folder] });
   assert.equal(failure, null, failure?.text);
+});
+
+test("each host gets its own copy of a database that begin has filled, by each way to open it", async (t) => {
+  const { path, real } = createShop(t);
+  const sqlite = process.getBuiltinModule("node:sqlite");
+  const counts = [];
+  function begin() {
+    counts.length = 0;
+    new sqlite.DatabaseSync(path).exec("PRAGMA journal_mode = WAL; INSERT INTO orders VALUES (2)");
+  }
+  const clientOf = (open) => async () => {
+    const db = open();
+    db.exec("INSERT INTO orders VALUES (3)");
+    counts.push(db.prepare(COUNT).get().count);
+  };
+  function attach() {
+    const db = new DatabaseSync(":memory:");
+    db.exec(`ATTACH '${path}' AS shop`);
+    return db;
+  }
+  const clients = [() => new sqlite.DatabaseSync(path), () => new sqlite.Database(path), attach].map(clientOf);
+  await simulate({ ...CALM, begin, clients });
+  assert.deepEqual(counts, [3, 3, 3]);
+  assert.equal(real.prepare(COUNT).get().count, 1);
+  const { failure } = await findFailure({ ...CALM, begin, clients: [async () => void real.prepare(COUNT).get()] });
+  assert.match(failure?.witness, /its host has changed that file privately.*sharedFolders/u);
 });
 
 test("replicas of SQLite have private files, which survive a crash but not the run", async (t) => {

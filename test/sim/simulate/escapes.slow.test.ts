@@ -140,32 +140,7 @@ test("no byte reaches a real server, also on a connection that was open before",
   assert.deepEqual({ seen, connections }, { seen: ["/before", "/after", "/after"], connections: 0 });
 });
 
-test("a client may write files synchronously, and one warning names the first", async (t) => {
-  const folder = fs.realpathSync(createFolder(t));
-  const opened = fs.openSync(join(folder, "opened"), "w");
-  t.after(() => fs.closeSync(opened));
-  let files = 0;
-  const writes = {
-    "new-0": () => fs.writeFileSync(join(folder, `new-${files++}`), "a"),
-    copy: () => fs.copyFileSync(join(folder, "new-0"), join(folder, "copy")),
-    "logs/trace"() {
-      fs.mkdirSync(join(folder, "logs"), { recursive: true });
-      fs.appendFileSync(join(folder, "logs/trace"), Buffer.from("a"));
-    },
-    ...(process.platform === "linux" && { opened: () => fs.writeSync(opened, "a") }),
-  };
-  for (const [name, write] of Object.entries(writes)) {
-    const printed = [];
-    const { failure } = await runAlone(async () => write(), { seeds: 3, print: (line) => printed.push(line) });
-    assert.equal(failure?.text, undefined, name);
-    const warnings = printed.filter((line) => line.includes("warning"));
-    assert.equal(warnings.length, 1, name);
-    assert.match(warnings[0], new RegExp(`real file "${join(folder, name)}" at ${OWN_LINE}`, "u"));
-    assert.match(fs.readFileSync(join(folder, name), "utf8"), /^a+$/u);
-  }
-});
-
-test("no real file is written asynchronously, and no process is started", async (t) => {
+test("no real file is written, and no process is started", async (t) => {
   const folder = createFolder(t);
   const [kept, leak] = [join(folder, "kept"), join(folder, "leak")];
   const stream = fs.createWriteStream(kept);
@@ -176,9 +151,16 @@ test("no real file is written asynchronously, and no process is started", async 
     () => fs.promises.writeFile(leak, "a"),
     () => promisify(fs.mkdir)(leak),
     () => fs.promises.unlink(kept),
+    async () => fs.writeFileSync(leak, "a"),
+    async () => fs.mkdirSync(leak),
+    async () => fs.rmSync(folder, { recursive: true }),
   ])
     assert.equal((await runAlone(write)).failure?.text, undefined);
-  await assertRefused("writes to a real file", [() => promisify(fs.write)(file, "a"), () => stream.write("a")]);
+  await assertRefused("writes to a real file", [
+    () => promisify(fs.write)(file, "a"),
+    () => fs.writeSync(file, "a"),
+    () => stream.write("a"),
+  ]);
   const code = `require("fs").writeFileSync(${JSON.stringify(leak)}, "a")`;
   await assertRefused("starts a real process or thread", [
     () => execFileSync(process.execPath, ["-e", code]),

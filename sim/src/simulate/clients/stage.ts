@@ -5,6 +5,7 @@ import type { Stage } from "../faults/stage.ts";
 import type { DueTimes } from "../faults/due-times.ts";
 import type { HostFaults } from "../faults/host-faults.ts";
 import type { Leaks } from "./leaks.ts";
+import type { HostFiles } from "../processes/host-files.ts";
 import type { TcpNetwork } from "../tcp/network.ts";
 
 /** What all lives of one run share. */
@@ -14,6 +15,7 @@ export interface ClientStage extends Stage {
   readonly tcp: TcpNetwork;
   /** They are created after the stage. */
   readonly findHostFaults: () => HostFaults;
+  readonly files: HostFiles;
   readonly leaks: Leaks;
   readonly dueTimes: DueTimes;
   readonly machines: readonly MachineDefinition<Shape>[];

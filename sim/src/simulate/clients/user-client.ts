@@ -98,7 +98,7 @@ export class UserClient {
     const connections =
       client && new Connections(stage, client, this.#watcher, counter === null ? {} : plan.limits, route);
     this.#connections = connections;
-    this.files = { access: { kind: counter === null ? "real" : "mixed" }, after: machine.process.clock.after };
+    this.files = stage.files.attach(name, machine, counter, identity);
     this.#enter = enterPlatform({
       clock: { ...machine.process.clock, after: (ms, then) => this.#after(ms, then) },
       random: () => random.fraction(),

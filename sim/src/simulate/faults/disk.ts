@@ -10,7 +10,7 @@ import type { Journal } from "../files/journal.ts";
 
 export class Disk {
   readonly synced: unknown[] = [];
-  /** The unsynced changes of its files. Null until it changes one. */
+  /** The unsynced changes of its files, which all processes of its host share. Null until its first life. */
   journal: Journal | null = null;
   readonly #time: VirtualTime;
   #unsynced: unknown[] = [];

@@ -65,17 +65,19 @@ export class HostFaults implements HostControls {
     const { story } = this.#hosts.stage;
     let lost = 0;
     const files: string[] = [];
-    for (const { name, disk, machine } of hosts) {
+    const journals = new Set(hosts.map(({ disk }) => disk.journal));
+    const neighbours = this.targets.filter((each) => !hosts.includes(each) && journals.has(each.disk.journal));
+    for (const { name, disk, machine } of [...hosts, ...neighbours]) {
       const kept = random.fraction() < 0.75 ? 0 : random.below(disk.unsyncedCount + 1);
       lost += disk.unsyncedCount - kept;
       disk.crash(kept);
       for (const { what, path } of disk.journal?.cutPower(random) ?? [])
-        files.push(`${what} ${showPath(path)}${hosts.length > 1 ? ` on ${name}` : ""}`);
+        files.push(`${what} ${showPath(path)}${journals.size > 1 ? ` on ${name}` : ""}`);
       if (machine.process.isAlive) this.#hosts.links.unpowered.add(name);
       machine.replace!(ms);
     }
     if (lost > 0 || files.length > 0) story.count(COUNTED_OF_HOSTS.writesLost);
-    return { records: lost, files: [...new Set(files)] };
+    return { records: lost, files: [...new Set(files)], neighbours: neighbours.map(({ name }) => name) };
   }
 
   partition(pairs: readonly Pair[], ms: number, healsOthers: boolean, cause: Cause = "aimed"): void {

@@ -13,7 +13,8 @@ export interface OpenFile {
   read(target: Uint8Array, position: number | null): number;
   write(bytes: Uint8Array, position: number | null): number;
   truncate(size: number): void;
-  sync(): void;
+  /** @param beganMs - the virtual time at which the sync began. It need not cover later changes. */
+  sync(beganMs?: number): void;
   stat(): Status;
   setAttributes(attributes: Attributes): void;
   close(): void;

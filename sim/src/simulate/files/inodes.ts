@@ -10,6 +10,7 @@ import { WALL_START_MS } from "../../world/machine-clocks.ts";
 import { attempt, fail } from "./errors.ts";
 import { type Status, typeOf } from "./file-system.ts";
 import { realFs } from "./real-files.ts";
+import { datesAt } from "./shared-dates.ts";
 
 export type Undo = () => void;
 
@@ -19,8 +20,18 @@ const BLOCK_BYTES = 4096;
 const FILE_BYTES_MAX = 2 ** 31 - 1;
 
 export function createStatus(ino: number, mode: number, nowMs: number): Status {
-  const times = { atimeMs: nowMs, mtimeMs: nowMs, ctimeMs: nowMs, birthtimeMs: nowMs };
-  return { dev: 1, rdev: 0, ino, mode, nlink: 0, size: 0, blocks: 0, blksize: BLOCK_BYTES, ...OWNER, ...times };
+  return {
+    dev: 1,
+    rdev: 0,
+    ino,
+    mode,
+    nlink: 0,
+    size: 0,
+    blocks: 0,
+    blksize: BLOCK_BYTES,
+    ...OWNER,
+    ...datesAt(nowMs),
+  };
 }
 
 /** This class itself stands for real devices, pipes and sockets. */
@@ -57,6 +68,17 @@ export class Inode {
     this.markChanged();
     return () => void Object.assign(this.status, Object.fromEntries(before));
   }
+
+  /** @param copies - those made so far, so that hard links stay links. */
+  copy(copies: Map<Inode, Inode>): Inode {
+    const { path, isChanged } = this;
+    if (!copies.has(this)) copies.set(this, Object.assign(this.copyContent(copies), { path, isChanged }));
+    return copies.get(this)!;
+  }
+
+  protected copyContent(_copies: Map<Inode, Inode>): Inode {
+    return new Inode({ ...this.status });
+  }
 }
 
 export class Link extends Inode {
@@ -66,11 +88,17 @@ export class Link extends Inode {
     super({ ...status, size: Buffer.byteLength(target) });
     this.target = target;
   }
+
+  protected override copyContent(): Link {
+    return new Link(this.status, this.target);
+  }
 }
 
 export class File extends Inode {
   /** The real file that has its content; null if that is in memory. */
   backing: string | null;
+  /** Whether `backing` is this host's own file for SQLite. */
+  isExported = false;
   /** All zero from `#size` on. */
   #bytes: Uint8Array = new Uint8Array();
   #size = 0;
@@ -91,6 +119,7 @@ export class File extends Inode {
       this.#bytes = realFs.readFileSync(this.backing);
       this.#size = this.#bytes.length;
       this.backing = null;
+      this.isExported = false;
       this.markChanged();
     }
     return this.#bytes.subarray(0, this.#size);
@@ -108,6 +137,13 @@ export class File extends Inode {
     const undo = this.#save(size, Infinity);
     this.#resize(size);
     return undo;
+  }
+
+  protected override copyContent(): File {
+    const file = new File({ ...this.status }, this.backing);
+    file.#bytes = new Uint8Array(this.#bytes.subarray(0, this.#size));
+    file.#size = this.#size;
+    return file;
   }
 
   #save(start: number, end: number): Undo {
@@ -195,6 +231,15 @@ export class Directory extends Inode {
     inode?.update({ nlink: inode.status.nlink + 1 });
     this.markChanged();
     return () => void this.set(name, before);
+  }
+
+  protected override copyContent(copies: Map<Inode, Inode>): Directory {
+    const directory = new Directory({ ...this.status }, this.#backing);
+    for (const [name, inode] of this.#own) directory.#own.set(name, inode?.copy(copies) ?? null);
+    for (const [name, { inode, realIno }] of this.#mirrored)
+      if (inode.isChanged && !this.#own.has(name))
+        directory.#mirrored.set(name, { inode: inode.copy(copies), realIno });
+    return directory;
   }
 }
 

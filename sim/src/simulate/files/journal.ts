@@ -3,7 +3,8 @@
  *
  * 1. Changes of metadata (names and attributes) become durable in their order, and each one whole.
  * 2. The writes to a file become durable in their order, independently of its name and of other files. The last may be torn.
- * 3. `fsync` makes a file's writes durable, and all metadata up to the last change of that file or directory.
+ * 3. `fsync` makes a file's writes durable, and all metadata up to the last change of that file or directory. It
+ *    covers only the changes from before its start.
  * 4. Writeback makes each change durable after 30 seconds.
  *
  * Invariant: what a power loss keeps is durable.
@@ -36,13 +37,13 @@ export interface Loss {
 }
 
 export class Journal {
-  readonly #nowMs: () => number;
+  readonly nowMs: () => number;
   readonly #metadata: MetadataChange[] = [];
   readonly #data = new Map<Inode, DataChange[]>();
   #nextWritebackMs = 0;
 
   constructor(nowMs: () => number) {
-    this.#nowMs = nowMs;
+    this.nowMs = nowMs;
   }
 
   get isEmpty(): boolean {
@@ -51,18 +52,21 @@ export class Journal {
 
   addMetadata(change: Omit<MetadataChange, "atMs">): void {
     this.#writeBack();
-    this.#metadata.push({ ...change, atMs: this.#nowMs() });
+    this.#metadata.push({ ...change, atMs: this.nowMs() });
   }
 
   addData(file: Inode, change: Omit<DataChange, "atMs">): void {
     this.#writeBack();
     if (!this.#data.has(file)) this.#data.set(file, []);
-    this.#data.get(file)!.push({ ...change, atMs: this.#nowMs() });
+    this.#data.get(file)!.push({ ...change, atMs: this.nowMs() });
   }
 
-  sync(inode: Inode): void {
-    this.#data.delete(inode);
-    this.#metadata.splice(0, 1 + this.#metadata.findLastIndex(({ inodes }) => inodes.includes(inode)));
+  sync(inode: Inode, beganMs: number = Infinity): void {
+    const later = this.#data.get(inode)?.filter(({ atMs }) => atMs > beganMs) ?? [];
+    if (later.length === 0) this.#data.delete(inode);
+    else this.#data.set(inode, later);
+    const last = this.#metadata.findLastIndex(({ atMs, inodes }) => atMs <= beganMs && inodes.includes(inode));
+    this.#metadata.splice(0, 1 + last);
   }
 
   /** Returns the lost data first, and then the lost metadata, the latest first. */
@@ -92,7 +96,7 @@ export class Journal {
 
   /** Does its work at most once a second. */
   #writeBack(): void {
-    const nowMs = this.#nowMs();
+    const nowMs = this.nowMs();
     if (nowMs < this.#nextWritebackMs) return;
     this.#nextWritebackMs = nowMs + 1000;
     const dropOld = (changes: Change[]): void =>

@@ -16,6 +16,8 @@ export interface Writer {
   readonly wallMs: () => number;
   /** Precedes each change. Throws if the life is dead afterwards. */
   readonly takeStep: (step: FileStep) => void;
+  /** Follows each read of a file that the host has changed. */
+  readonly noteRead: (path: string, bytes: Uint8Array) => void;
   readonly changed: ChangeListener;
 }
 
@@ -48,6 +50,7 @@ export class OverlayFile implements OpenFile {
       const bytes = file.load().subarray(start, start + target.length);
       target.set(bytes);
       count = bytes.length;
+      if (count > 0 || start === 0) this.#writer.noteRead(file.path, bytes);
     } else count = realFs.readSync(this.#openBacking(file.backing), target, 0, target.length, start);
     if (position === null) this.#offset += count;
     return count;
@@ -79,9 +82,9 @@ export class OverlayFile implements OpenFile {
     this.#noteModified();
   }
 
-  sync(): void {
+  sync(beganMs?: number): void {
     this.#writer.takeStep({ verb: "syncs", path: this.path });
-    this.#writer.volume.journal.sync(this.#inode);
+    this.#writer.volume.journal.sync(this.#inode, beganMs);
   }
 
   stat(): Status {

@@ -52,8 +52,6 @@ export class Overlay implements FileSystem {
       if ((flags & WRITE_FLAGS) !== 0) fail("EISDIR");
     } else if (hasFlags(flags, O_DIRECTORY)) fail("ENOTDIR");
     else if (!(inode instanceof File)) fail(inode instanceof Link ? "ELOOP" : "ENXIO");
-    // In mixed access, synchronous calls use the overlay only for changed files. From now on, they must find this one.
-    if ((flags & WRITE_FLAGS) !== 0) inode.markChanged();
     if (hasFlags(flags, O_TRUNC)) new OverlayFile(this.#writer, inode, constants.O_WRONLY).truncate(0);
     return new OverlayFile(this.#writer, inode, flags);
   }

@@ -1,11 +1,4 @@
-/** Which calls reach the real files. */
-type FileAccess =
-  /** All calls reach the real files. This is for `begin` and the invariants. */
-  | { readonly kind: "real" }
-  /** Synchronous calls reach the real files, except those files that the host has changed in its overlay. */
-  | { readonly kind: "mixed" }
-  /** Only calls within `sharedFolders` reach the real files. The paths of these folders contain no links. */
-  | { readonly kind: "isolated"; readonly sharedFolders: readonly string[]; readonly isEntry: boolean };
+import type { Volume } from "./volume.ts";
 
 /** Lets faults strike at the file operations of a process. */
 export interface FileFaults {
@@ -16,14 +9,24 @@ export interface FileFaults {
 
 /** What the owner of a life decides about its files. */
 export interface FileSettings {
-  access: FileAccess;
+  /** `test` is `begin` or an invariant. `function` is a client or a `main`, which shares the test's variables and loader. */
+  readonly role: "test" | "function" | "entry";
+  readonly name: string;
+  readonly volume: Volume;
+  /** Only calls within these folders reach the real files. Their paths contain no links. */
+  readonly sharedFolders: readonly string[];
   faults?: FileFaults;
   /** Unlike a timer of the user's code, this one is not a step. */
   readonly after: (ms: number, then: () => void) => () => void;
+  /** Returns the source of the delays within one asynchronous call. Null if such calls take no time. */
+  readonly drawDelays: ((site: string) => () => number) | null;
+  /** Adds a step to the report. Null in a run without a report. */
+  readonly tell: ((step: FileStep, isOvertaken: boolean) => void) | null;
 }
 
 export interface FileStep {
-  readonly verb: "creates" | "writes to" | "truncates" | "syncs" | "renames" | "removes" | "sets attributes of";
+  readonly verb:
+    "creates" | "reads" | "writes to" | "truncates" | "syncs" | "renames" | "removes" | "sets attributes of";
   readonly path: string;
   /** The old name in a rename. */
   readonly from?: string;

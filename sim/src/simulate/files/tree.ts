@@ -30,6 +30,14 @@ export class Tree {
     return [...this.#roots.values()].some((root) => root.isChanged);
   }
 
+  /** Copies the changed inodes. The copy finds the others in the real file system again. */
+  copy(): Tree {
+    const tree = new Tree();
+    const copies = new Map<Inode, Inode>();
+    for (const [path, root] of this.#roots) if (root.isChanged) tree.#roots.set(path, root.copy(copies) as Directory);
+    return tree;
+  }
+
   /** A quick test, without system calls, for a path without dots. */
   mayBeChanged(absolute: string): boolean {
     let inode: Inode | undefined = this.#roots.get(parse(absolute).root);

@@ -3,15 +3,20 @@ import { Tree } from "./tree.ts";
 
 /** The private files of one host. They outlive its crashes, and end with the run. */
 export class Volume {
-  readonly tree: Tree = new Tree();
+  readonly tree: Tree;
   readonly journal: Journal;
+  /** The pids of the lives that run on its host now. */
+  readonly pids: Set<number> = new Set();
   readonly #host: number;
   #inodes = 0;
   #temporaryNames = 0;
 
-  constructor(host: number, nowMs: () => number) {
+  /** @param image - it begins with a durable copy of these files. */
+  constructor(host: number, nowMs: () => number, image?: Volume) {
+    this.tree = image?.tree.copy() ?? new Tree();
     this.journal = new Journal(nowMs);
     this.#host = host;
+    if (image !== undefined) this.#inodes = image.#inodes;
   }
 
   nextInodeNumber(): number {

@@ -7,7 +7,6 @@ import { realpathSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { QuorateError } from "@quorate/base";
-import { isolateFiles } from "../platform/files/isolate.ts";
 import type { AnyOptions, CompiledProcess, ProcessOptions, SimulationOptions } from "../options.ts";
 import { setEnvironment } from "../platform/environment.ts";
 import { printToStderr } from "../platform/real-process.ts";
@@ -34,15 +33,13 @@ export function withCompiledModules({ processes, ...options }: SimulationOptions
 }
 
 function compileProcess(sources: Sources, name: string, settings: ProcessOptions): CompiledProcess {
-  const { entry, main, env, spared, sharedFolders } = settings;
+  const { entry, main, env, spared, sharedFolders = [], host = name } = settings;
   const program = (entry ?? main)!;
   let run: CompiledProcess;
   if (typeof program === "function") run = program;
   else if (entry === undefined) run = mainOfModule(sources, name, new URL(program.href));
   else run = mainOfEntry(sources, name, settings);
   const start: CompiledProcess = (tools) => {
-    if (entry !== undefined || sharedFolders !== undefined)
-      isolateFiles(name, sharedFolders ?? [], entry !== undefined);
     if (env !== undefined) setEnvironment(env);
     return run(tools);
   };
@@ -51,6 +48,8 @@ function compileProcess(sources: Sources, name: string, settings: ProcessOptions
     given: program,
     isSpared: spared === true,
     isEntry: entry !== undefined,
+    sharedFolders,
+    host,
   });
 }
 

@@ -65,8 +65,6 @@ export interface RunScope {
   readonly cleanups: Set<() => void>;
   /** The run returns once these have resolved. Its cleanups may add more. */
   readonly endings: Promise<unknown>[];
-  /** Gets the warning about the first write to a real file, and is null afterwards. */
-  warnOfFile: ((warning: string) => void) | null;
   readonly warnings: Set<string>;
 }
 

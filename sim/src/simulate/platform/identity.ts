@@ -4,6 +4,7 @@ import { constants } from "node:os";
 import type { PlatformFunction } from "../../world/traps.ts";
 import { describeEscape, findProcess, type Identity, outsideOfRun, refuse } from "./context.ts";
 import { halt } from "./death.ts";
+import { findFiles } from "./files/process-files.ts";
 import type { Patch } from "./patches.ts";
 import { realProcess } from "./real-process.ts";
 
@@ -22,11 +23,15 @@ export function identityStandIns(identity: Identity | undefined): Record<string,
   };
   return {
     ...(identity && { "os.hostname": () => identity.hostname }),
-    "process.exit": exit,
+    "process.exit"(code?: number | string | null) {
+      findFiles()?.finishPendingCalls();
+      return exit(code);
+    },
     "process.abort": () => exit(SIGNALLED + constants.signals.SIGABRT),
     "process.kill"(pid: number, signal: NodeJS.Signals | number = "SIGTERM") {
       const isOwn = Number(pid) === process.pid;
-      if (signal === 0) return isOwn || outsideOfRun(() => process.kill(pid, 0));
+      if (signal === 0)
+        return isOwn || findProcess()?.files.volume.pids.has(Number(pid)) || outsideOfRun(() => process.kill(pid, 0));
       if (!isOwn) refuse("sends a signal to another process", "Send it a message instead");
       return exit(SIGNALLED + (typeof signal === "number" ? signal : constants.signals[signal]));
     },

@@ -72,7 +72,6 @@ export function preparePlatform(): void {
 
 export function withVirtualPlatform<T>(
   work: () => Promise<T>,
-  warnOfFile: (warning: string) => void,
   tracesTicks: boolean,
   warnings: Set<string>,
 ): Promise<T> {
@@ -86,7 +85,6 @@ export function withVirtualPlatform<T>(
       volumes: new RunFiles(),
       cleanups: new Set(),
       endings: [],
-      warnOfFile,
       warnings,
       tracesTicks,
     };

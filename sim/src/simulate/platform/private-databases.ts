@@ -22,6 +22,7 @@ const FILE_NAME = String.raw`('(?:[^']|'')*'|\?)(?=\s*(?:as\b|;|$))`;
 /** Matches comments and quoted text too, so that a keyword within them is skipped. */
 const FILE_IN_SQL = new RegExp(`(${FILE_COMMAND})(?:${FILE_NAME})?|${COMMENT}|'[^']*'|"[^"]*"`, "giu");
 const FILE_AS_PARAMETER = new RegExp(String.raw`^;*${FILE_COMMAND}\?`, "iu");
+const FILE_URI = /^file:(?:\/\/[^/]*)?([^?#]*)(.*)$/su;
 
 export function withPrivateFiles(DatabaseSync: Connect): Connect {
   return new Proxy(DatabaseSync, {
@@ -34,10 +35,9 @@ export function withPrivateFiles(DatabaseSync: Connect): Connect {
       const placed = placeDatabase(name, !isReadOnly);
       const db = Reflect.construct(target, values.with(0, placed), subclass) as InstanceType<Connect>;
       const context = findContext()!;
-      // `quorate/sqlite` closes its own connections. A connection to memory or to a real file stays open, as the test may still use it.
-      const isOwned = files!.settings.access.kind === "isolated" ? isFile(name) : context.run.files.has(placed);
+      // `quorate/sqlite` closes its own connections. A connection to memory stays open, as the test may still use it.
       // The process may die within a callback of SQLite.
-      if (isOwned && !context.run.files.has(name))
+      if (isFile(name) && !context.run.files.has(pathOf(name)))
         atEndOfLife(context, () => queueMicrotask(() => unlessClosed(() => db.close())));
       return db;
     },
@@ -61,10 +61,9 @@ export function unlessClosed(use: () => void): void {
   }
 }
 
-/** In an isolated life, replaces the files that `ATTACH` and `VACUUM INTO` name. */
+/** Replaces the files that `ATTACH` and `VACUUM INTO` name. */
 export function placeFilesOfSql(sql: unknown): unknown {
-  if (typeof sql !== "string" || !/attach|vacuum/iu.test(sql) || findFiles()?.settings.access.kind !== "isolated")
-    return sql;
+  if (typeof sql !== "string" || !/attach|vacuum/iu.test(sql) || findFiles() === undefined) return sql;
   return sql.replace(FILE_IN_SQL, (whole, command?: string, literal?: string) => {
     if (command === undefined || literal === "?") return whole;
     if (literal === undefined)
@@ -76,9 +75,9 @@ export function placeFilesOfSql(sql: unknown): unknown {
   });
 }
 
-/** In an isolated life, replaces a file name that `ATTACH` or `VACUUM INTO` gets as a parameter. */
+/** Replaces a file name that `ATTACH` or `VACUUM INTO` gets as a parameter. */
 export function placeFileParameter(sql: string, values: readonly unknown[]): readonly unknown[] {
-  if (findFiles()?.settings.access.kind !== "isolated" || !FILE_AS_PARAMETER.test(sql)) return values;
+  if (findFiles() === undefined || !FILE_AS_PARAMETER.test(sql)) return values;
   return values.map((value) => {
     const name = nameOf(value);
     return name === undefined ? value : placeDatabase(name, true);
@@ -88,7 +87,7 @@ export function placeFileParameter(sql: string, values: readonly unknown[]): rea
 /** Returns the name under which SQLite finds what the calling process knows as `name`. */
 function placeDatabase(name: string, mayCreate: boolean): string {
   if (!isFile(name)) return name;
-  const uri = /^file:(?:\/\/[^/]*)?([^?#]*)(.*)$/su.exec(name);
+  const uri = FILE_URI.exec(name);
   if (uri !== null) {
     const [, path = "", query = ""] = uri;
     return (
@@ -107,15 +106,19 @@ function exportFile(name: string, mayCreate: boolean): string | undefined {
   if (mayCreate) system.open(path, constants.O_CREAT, 0o644).close();
   const file = files.volume.tree.find(path, true);
   if (!(file instanceof File)) return undefined;
-  if (file.backing !== null && run.files.has(file.backing)) return file.backing;
+  if (file.isExported) return file.backing!;
   const exported = join(
     outsideOfRun(() => run.files.createFolder()),
     basename(path),
   );
-  for (const suffix of ["", "-wal", "-journal"].filter((each) => ownFs.existsSync(file.path + each)))
-    realFs.writeFileSync(exported + suffix, ownFs.readFileSync(file.path + suffix));
+  // A database that `begin` has opened has its log beside its backing.
+  const [source, from] =
+    file.backing !== null && run.files.has(file.backing) ? [realFs, file.backing] : [ownFs, file.path];
+  for (const suffix of ["", "-wal", "-journal"].filter((each) => source.existsSync(from + each)))
+    realFs.writeFileSync(exported + suffix, source.readFileSync(from + suffix));
   files.volume.journal.sync(file);
   file.backing = exported;
+  file.isExported = true;
   file.markChanged();
   return exported;
 }
@@ -126,6 +129,11 @@ function nameOf(given: unknown): string | undefined {
   const href = (given as Partial<URL> | null | undefined)?.href;
   if (href?.startsWith("file:")) return href;
   return typeof given === "string" && !given.includes("\0") ? given : undefined;
+}
+
+function pathOf(name: string): string {
+  const uri = FILE_URI.exec(name);
+  return uri === null ? name : decodeURIComponent(uri[1]!);
 }
 
 function isFile(name: string): boolean {

@@ -1,15 +1,12 @@
 /**
  * Keeps a run from changing a real database through `node:sqlite`, whose writes bypass `node:fs`.
  *
- * A database is real if it is a file with data that no run has created. For an isolated life, each file outside of
- * its overlay and its shared folders is real. SQLite itself decides what a write is: a
+ * A database is real if it is a file outside of the overlays and the shared folders. SQLite itself decides what a write is: a
  * connection to such a file has `query_only` from its first use in a run to the end of that run.
  */
-import { existsSync, realpathSync, statSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
-import { isWithin } from "../files/file-system.ts";
-import { findFiles } from "./files/process-files.ts";
-import { createdByRuns, noteCreation } from "./files/real-writes.ts";
+import { mayWrite } from "./files/real-writes.ts";
 import { findLeftover, outsideOfRun, refuse, type RunScope } from "./context.ts";
 import { halt } from "./death.ts";
 import { IMPORT_FIRST } from "./files/forwarders.ts";
@@ -18,7 +15,7 @@ import { applyPatches, type Method, type Patch, type PatchedCall, shadow } from 
 import { realProcess } from "./real-process.ts";
 
 const SQLITE_READONLY = 8;
-const ADVICE = 'Open ":memory:", or a file that begin creates or copies';
+const ADVICE = 'Open ":memory:", or list its folder in sharedFolders';
 
 interface Database {
   location?(): string | null;
@@ -52,7 +49,9 @@ export function trackStatements(): void {
     connections.set(statement, this);
     return statement;
   });
-  Reflect.set(driver, "DatabaseSync", withPrivateFiles(driver.DatabaseSync as never));
+  const Connection = withPrivateFiles(driver.DatabaseSync as never);
+  // Two names of one class. Node does not update a named import of this module, so the test's own keep the original.
+  for (const name of ["Database", "DatabaseSync"]) if (name in driver) Reflect.set(driver, name, Connection);
   // Its thread would write a real file, in real time.
   const backup = { target: driver, names: ["backup"] };
   applyPatches([{ ...backup, handle: () => refuse("calls backup() of node:sqlite", "Use VACUUM INTO") }]);
@@ -96,13 +95,14 @@ function guard(
   db: Database | undefined,
   sql: string,
 ): unknown {
-  const access = findFiles()?.settings.access;
-  const shared = access?.kind === "isolated" ? access.sharedFolders : null;
-  if (shared !== null && !process!.isAlive()) halt();
-  const isReal = (path: string): boolean =>
-    !run.files.has(path) && (shared === null ? hasUsersData(path) : !shared.some((folder) => isWithin(path, folder)));
+  if (process?.isAlive() === false) halt();
+  const { sharedFolders } = process?.files ?? run.volumes;
+  const isReal = (path: string): boolean => !mayWrite(run, sharedFolders, path);
   const file = db && outsideOfRun(() => findRealFile(isReal, db, sql, values));
   if (file === undefined) return proceed();
+  // The caller expects what `begin` or it itself has written there.
+  if (process?.files.volume.tree.mayBeChanged(file) === true)
+    refuse(`uses the real database "${file}", although its host has changed that file privately`, ADVICE);
   outsideOfRun(() => forbidWrites(run, db!));
   try {
     return proceed();
@@ -110,7 +110,7 @@ function guard(
     if ((error as { errcode?: number }).errcode !== SQLITE_READONLY) throw error;
     return refuse(
       `writes to the real database "${file}"`,
-      shared === null ? ADVICE : `Open it within the process. If you do: ${IMPORT_FIRST}`,
+      process?.files.role === "entry" ? `Open it within the process. If you do: ${IMPORT_FIRST}` : ADVICE,
     );
   }
 }
@@ -123,18 +123,10 @@ function findRealFile(
 ): string | undefined {
   for (const [, , literal] of sql.matchAll(/(?:^|;)\s*attach\s+(?:database\s+)?(?:(['"])(.*?)\1)?/gimu)) {
     const name = literal ?? String(values[0]);
-    if (!existsSync(name)) noteCreation(name);
-    else if (isReal(realpathSync(name))) attached.set(db, name);
+    if (existsSync(name) && isReal(realpathSync(name))) attached.set(db, name);
   }
   const path = db.location ? db.location() : (db.prepare("PRAGMA database_list").get()["file"] as string);
   return path && isReal(path) ? path : attached.get(db);
-}
-
-function hasUsersData(path: string): boolean {
-  if (createdByRuns.has(path)) return false;
-  if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0) return true;
-  createdByRuns.add(path);
-  return false;
 }
 
 function forbidWrites({ cleanups }: RunScope, db: Database): void {

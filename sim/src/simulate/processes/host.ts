@@ -25,8 +25,7 @@ import type { HostFaults } from "../faults/host-faults.ts";
 import type { MessageHit } from "../faults/kinds/kind.ts";
 import { KINDS } from "../faults/kinds/table.ts";
 import type { Links } from "../faults/links.ts";
-import { showPath, topicOfPath } from "../platform/files/names.ts";
-import { findFiles } from "../platform/files/process-files.ts";
+import { showPath, showStep, topicOfPath } from "../platform/files/names.ts";
 import type { FileStep } from "../files/settings.ts";
 import { topicOf } from "./topic.ts";
 import type { Message } from "../story/traffic.ts";
@@ -84,6 +83,7 @@ export class Host {
     machine.process.whenEnded(() => this.disk.crash());
     // With nodes, timers get the faults of clients, which outlast sessions and locks.
     if (stage.cluster.nodes.length === 0) steps!.prepareTimer = (ms) => this.#prepareTimer(life, ms);
+    this.disk.journal = files.volume.journal;
     files.faults = {
       takeStep: (step) => this.#changeFile(life, step),
       beginSync: (path) => this.#beginSync(life, path),
@@ -259,16 +259,12 @@ export class Host {
     });
   }
 
-  #changeFile(life: Life, { verb, path, from, bytes }: FileStep): void {
+  #changeFile(life: Life, change: FileStep): void {
     const { story } = this.#hosts.stage;
-    const what = `${verb} ${from === undefined ? "" : `${showPath(from)} to `}${showPath(path)}`;
     const line = story.traffic === null ? "" : findDistantCallSite().line;
-    this.disk.journal ??= findFiles()!.volume.journal;
-    const step = { ...this.#stepOf(life, `${verb} ${topicOfPath(path)}`), isAtFile: true };
-    this.#take(life, step, `before it ${what}`, line);
-    if (!life.machine.process.isAlive) return;
-    if (bytes !== undefined) story.count(COUNTED_OF_HOSTS.writes);
-    story.traffic?.changedFile(this.name, what, line, bytes);
+    const step = { ...this.#stepOf(life, `${change.verb} ${topicOfPath(change.path)}`), isAtFile: true };
+    this.#take(life, step, `before it ${showStep(change)}`, line);
+    if (life.machine.process.isAlive && change.bytes !== undefined) story.count(COUNTED_OF_HOSTS.writes);
   }
 
   #beginSync(life: Life, path: string): number {

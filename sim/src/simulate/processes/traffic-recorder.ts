@@ -68,10 +68,11 @@ export class TrafficRecorder implements TrafficObserver {
     this.#story.add("traffic", name, `reads ${count} ${this.#story.show(records.at(-1))}`);
   }
 
-  changedFile(name: string, what: string, line: string, bytes?: Uint8Array): void {
+  usedFile(name: string, what: string, line: string, bytes: Uint8Array | undefined, isOvertaken: boolean): void {
     const content = bytes && (readableText(bytes) ?? bytes);
     this.#add("role", this.#laneOf(name), { text: what });
-    this.#story.add("traffic", name, content === undefined ? what : `${what}: ${this.#story.show(content)}`, line);
+    const text = content === undefined ? what : `${what}: ${this.#story.show(content)}`;
+    this.#story.add("traffic", name, isOvertaken ? `${text}, overtaken by a later call` : text, line);
   }
 
   /** The picture shows a write as a box, as it does a call. */

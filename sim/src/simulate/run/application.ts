@@ -23,6 +23,7 @@ import { Leaks } from "../clients/leaks.ts";
 import { Lives } from "./lives.ts";
 import { Nodes } from "./nodes.ts";
 import type { AnyOptions, ApplicationRun } from "../options.ts";
+import { HostFiles } from "../processes/host-files.ts";
 import { ShortHistory } from "../faults/short-history.ts";
 import { StepWaits } from "../faults/step-waits.ts";
 import { Story } from "../story/story.ts";
@@ -92,6 +93,7 @@ export class Application {
       keepsRequest: findDatabases(options).size === 0 ? null : (id) => replay.requests?.includes(id) ?? true,
       tcp: new TcpNetwork(Object.keys(options.processes ?? {}), () => this.lives.hosts),
       findHostFaults: () => this.lives.hosts.faults,
+      files: new HostFiles(options, mix, () => this.#stage),
       leaks: this.leaks,
       ttls: this.ttls,
       dueTimes,
@@ -108,6 +110,7 @@ export class Application {
     const first = await this.nodes.start(() => new UserClient(this.#stage, "begin", 0, null));
     this.lives.startDatabases();
     await first.perform((...values) => begin?.(...values));
+    this.#stage.files.checkSharedFolders();
     await this.#runLoad();
     await this.nodes.upgrade?.awaitActivation(this.nodes.cluster);
     await this.#run.world.sleep(1000 * settleSeconds);

@@ -168,7 +168,7 @@ export class Lives {
     const isClient = program.name === null;
     const identity: Identity = {
       host: program.steps.client + 1,
-      hostname: hostNameOf(program.name ?? `client ${program.steps.client + 1}`),
+      hostname: hostNameOf(isClient ? `client ${program.steps.client + 1}` : this.#stage.files.hostOf(program.name)),
       pid: PID_BASE + number,
       exit: (code) => this.#exit(life, code),
       ...(!isClient && { print: (fd, bytes) => story.print(life.name, fd, bytes) }),

@@ -29,8 +29,6 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
   readonly struckNames: ReadonlySet<ApplicationFault>;
   readonly draws: readonly Draw[];
   readonly warnings: readonly string[];
-  /** About the first real file that the run has written. */
-  readonly fileWarning: string | null;
   /** The calls whose TTLs a skip of time has ended. */
   readonly skippedTtls: readonly string[];
   readonly config: WorldConfig;
@@ -80,14 +78,8 @@ export async function runApplication(
       ]);
     });
   };
-  let fileWarning: string | null = null;
   const warnings = new Set<string>();
-  const result = await withVirtualPlatform(
-    simulateRun,
-    (warning) => (fileWarning = warning),
-    extras.recorder !== undefined,
-    warnings,
-  );
+  const result = await withVirtualPlatform(simulateRun, extras.recorder !== undefined, warnings);
   if (application.lives.databaseError !== null) throw application.lives.databaseError;
   const { story, draws, lastInvariant, load, hits } = application;
   const { events, counts, sentCalls, sentRequests, exchanges, tally, output } = story;
@@ -109,7 +101,6 @@ export async function runApplication(
     struckNames: new Set([...scheduledNames, ...hits.all.flatMap(({ names }) => names)]),
     draws: draws.all,
     warnings: [...application.leaks.warnings, ...warnings],
-    fileWarning,
     skippedTtls: application.ttls.listEndedBySkips(),
     config,
     schedule,

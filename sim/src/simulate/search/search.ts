@@ -19,8 +19,6 @@ import { listGains, SETUP_EVENTS, type ShrinkLimits } from "./shrink-budget.ts";
 const REPEAT_EVERY = 25;
 /** Each seed may find the same mistake at another index. */
 const WARNINGS_MAX = 10;
-/** Stands for all warnings about files, among those that were printed. */
-const ANY_FILE = "file";
 /** `fc.pre` may skip this many runs at the start, and this many more for each run that it does not skip. */
 const SKIPS_MAX = { atFirst: 20, perRun: 10 };
 
@@ -140,14 +138,9 @@ export class Search {
     return outcome.violation === null ? null : { outcome, canShrink: true };
   }
 
-  #printWarnings({ warnings, fileWarning }: RunOutcome): void {
+  #printWarnings({ warnings }: RunOutcome): void {
     const { print = printToStderr } = this.#options;
     const warned = this.#warned;
-    // Each run may write to another file.
-    if (fileWarning !== null && !warned.has(ANY_FILE)) {
-      print(`simulate: warning: ${fileWarning}`);
-      warned.add(ANY_FILE);
-    }
     for (const warning of warnings) {
       if (!warned.has(warning) && warned.size < WARNINGS_MAX) print(`simulate: warning: ${warning}`);
       warned.add(warning);

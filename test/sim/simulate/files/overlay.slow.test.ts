@@ -46,14 +46,19 @@ test("a host's files survive its crash, and reach no other host, no later run an
   assert.equal(read("data.txt"), "real");
 });
 
-test("an asynchronous call that is pending at a crash never happens", async (t) => {
-  const { service } = writeService(
-    t,
-    `seen.push(fs.existsSync("data.txt"));
-    if (seen.length === 1) fs.unlink("data.txt", () => seen.push("called back")), process.exit(1);`,
-  );
-  assert.deepEqual(await observe(t, { processes: { service } }), [true, true]);
-});
+for (const { what, end, exists } of [
+  { what: "never happens after SIGKILL", end: `process.kill(process.pid, "SIGKILL")`, exists: true },
+  { what: "happens without its callback after an exit", end: "process.exit(1)", exists: false },
+]) {
+  test(`a pending asynchronous call ${what}`, async (t) => {
+    const { service } = writeService(
+      t,
+      `seen.push(fs.existsSync("data.txt"));
+      if (seen.length === 1) fs.unlink("data.txt", () => seen.push("called back")), ${end};`,
+    );
+    assert.deepEqual(await observe(t, { processes: { service } }), [true, exists]);
+  });
+}
 
 test("only the writes within sharedFolders are real, also through a link", async (t) => {
   const { service, folder, read } = writeService(
@@ -89,26 +94,110 @@ test("a shared folder that does not exist is named", async (t) => {
   assert.match(text, /sharedFolders of the process "service" names .*missing, which is not a folder/u);
 });
 
-for (const { who, optionsOf, expected } of [
-  { who: "a client", optionsOf: (write) => ({ clients: [write] }), expected: "new" },
-  { who: "a main function", optionsOf: (main) => ({ processes: { main } }), expected: "new" },
-  {
-    who: "a main function with sharedFolders",
-    optionsOf: (main) => ({ processes: { job: { main, sharedFolders: [] } } }),
-    expected: "real",
-  },
+for (const { who, optionsOf } of [
+  { who: "a client", optionsOf: (write) => ({ clients: [write] }) },
+  { who: "a main function", optionsOf: (main) => ({ processes: { main } }) },
+  { who: "begin", optionsOf: (begin) => ({ clients: [], begin }) },
+  { who: "an invariant", optionsOf: (write) => ({ clients: [], invariants: [write] }) },
 ]) {
-  test(`a synchronous write of ${who} is ${expected === "new" ? "real" : "private"}, and an asynchronous one private`, async (t) => {
+  test(`the writes of ${who} are real only in sharedFolders`, async (t) => {
     const { folder, read } = writeService(t, "");
     async function write() {
-      fs.writeFileSync(join(folder, "data.txt"), "new");
-      await fs.promises.writeFile(join(folder, "shared/old.txt"), "private");
-      globalThis.seen.push(await fs.promises.readFile(join(folder, "data.txt"), "utf8"), read("shared/old.txt"));
+      fs.writeFileSync(join(folder, "data.txt"), "sync");
+      await fs.promises.appendFile(join(folder, "data.txt"), " and async");
+      assert.equal(read("data.txt"), "sync and async");
+      fs.writeFileSync(join(folder, "shared/old.txt"), "sync");
+      await fs.promises.appendFile(join(folder, "shared/old.txt"), " and async");
     }
-    assert.deepEqual(await observe(t, optionsOf(write)), ["new", "private"]);
-    assert.deepEqual([read("data.txt"), read("shared/old.txt")], [expected, "real"]);
+    await observe(t, { ...optionsOf(write), sharedFolders: [join(folder, "shared")] });
+    assert.deepEqual([read("data.txt"), read("shared/old.txt")], ["real", "sync and async"]);
   });
 }
+
+test("each host starts with its own copy of what begin has written, and the invariants see the original", async (t) => {
+  const { service, folder, read } = writeService(
+    t,
+    `fs.appendFileSync("made/file", " and service");
+    seen.push([fs.readFileSync("made/link", "utf8"), fs.readFileSync("data.txt", "utf8"), fs.readdirSync("shared")]);`,
+  );
+  const at = (name: string): string => join(folder, name);
+  function begin() {
+    globalThis.seen.length = 0;
+    fs.mkdirSync(at("made"));
+    fs.writeFileSync(at("made/file"), "begin");
+    fs.linkSync(at("made/file"), at("made/link"));
+    fs.appendFileSync(at("data.txt"), " and begin");
+    fs.unlinkSync(at("shared/old.txt"));
+  }
+  const invariants = [async () => void globalThis.seen.push(read("made/file"))];
+  const seen = await observe(t, { seeds: 2, begin, processes: { a: service, b: service }, invariants });
+  const ofService = ["begin and service", "real and begin", []];
+  assert.deepEqual(seen, [ofService, ofService, "begin"]);
+  assert.deepEqual([fs.existsSync(at("made")), read("data.txt"), read("shared/old.txt")], [false, "real", "real"]);
+});
+
+test("a client can use a descriptor that begin has opened", async (t) => {
+  const { folder, read } = writeService(t, "");
+  let fd;
+  await observe(t, {
+    begin: () => void (fd = fs.openSync(join(folder, "data.txt"), "w")),
+    clients: [async () => void fs.writeSync(fd, "client")],
+    invariants: [async () => assert.equal(read("data.txt"), "client")],
+  });
+  assert.equal(read("data.txt"), "real");
+});
+
+test("an invariant that reads a file which a client has changed privately fails with advice", async (t) => {
+  const { folder, read } = writeService(t, "");
+  const options = {
+    ...CALM,
+    clients: [async () => fs.writeFileSync(join(folder, "data.txt"), "charged twice")],
+    invariants: [async () => (read("data.txt") === "real" ? null : read("data.txt"))],
+  };
+  const { failure } = await findFailure(options);
+  assert.match(failure?.witness, /data\.txt" in an invariant.*client 1 has changed that file.*sharedFolders/u);
+  assert.equal((await findFailure({ ...options, sharedFolders: [folder] })).failure?.witness, "charged twice");
+});
+
+test("begin may create a shared folder with its parents, but not remove those", async (t) => {
+  const { folder, read } = writeService(t, "");
+  const inner = join(folder, "outer/inner");
+  function begin() {
+    fs.rmSync(inner, { recursive: true, force: true });
+    fs.mkdirSync(inner, { recursive: true });
+    assert.throws(() => fs.rmdirSync(dirname(inner)), { code: "EBUSY" });
+  }
+  const main = () => fs.appendFileSync(join(inner, "log"), "once");
+  await observe(t, { seeds: 2, begin, processes: { job: { main, sharedFolders: [inner] } } });
+  assert.equal(read("outer/inner/log"), "once");
+});
+
+test("the files of a shared folder get the dates that private files get", async (t) => {
+  const { service, folder } = writeService(
+    t,
+    `import { setTimeout as sleep } from "node:timers/promises";
+    process.chdir(process.argv[2]);
+    const beganMs = Date.now();
+    const look = (name) => ["mtimeMs", "ctimeMs", "birthtimeMs"].map((field) => Math.round((fs.statSync(name)[field] - beganMs) / 100) + 0);
+    const dates = [fs.statSync("old.txt").mtimeMs <= beganMs];
+    for (const [name, change] of [
+      ["lock", () => fs.mkdirSync("lock")],
+      ["lock", () => fs.writeFileSync("lock/a", "a")],
+      ["lock/a", () => fs.promises.appendFile("lock/a", "b")],
+      ["lock/b", () => fs.renameSync("lock/a", "lock/b")],
+      ["lock/b", () => fs.utimesSync("lock/b", new Date(beganMs), new Date(beganMs + 5000))],
+      ["lock/b", () => fs.chmodSync("lock/b", 0o600)],
+      ["lock/b", () => fs.writeFileSync("lock/b", "")],
+      ["lock", () => fs.unlinkSync("lock/b")],
+    ]) await sleep(100), await change(), dates.push(look(name).join());
+    fs.rmdirSync("lock");
+    seen.push(dates);`,
+  );
+  const own = { ...service, args: ["shared"] };
+  const processes = { own, shares: { ...own, sharedFolders: [join(folder, "shared")] } };
+  const expected = [true, "1,1,1", "2,2,1", "3,3,2", "3,4,2", "50,5,2", "50,6,2", "7,7,2", "8,8,1"];
+  assert.deepEqual(await observe(t, { processes }), [expected, expected]);
+});
 
 test("each form of mkstemp opens a new private file", async (t) => {
   const { service, folder } = writeService(
@@ -165,8 +254,8 @@ test("no wrong argument of a function of node:fs aborts Node, or changes a real 
         for (const wrong of WRONG)
           for (const values of [[wrong], ["data.txt", wrong], ["data.txt", "other", wrong], [fd, wrong], [fd, Buffer.alloc(4), wrong, wrong, wrong]])
             await (async () => target[name](...values, ...callback))().catch(ignore);
-        // The calls of a process complete in their order.
-        await fs.promises.access(".");
+        // Lets the calls with a callback end.
+        await new Promise((resolve) => setTimeout(resolve, 50));
       }
     seen.push("done");`,
   );

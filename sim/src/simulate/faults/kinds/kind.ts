@@ -162,6 +162,8 @@ export interface PowerLoss {
   readonly records: number;
   /** Such as `the rename to orders.json`. */
   readonly files: readonly string[];
+  /** The other processes that have lost power because they share a host. */
+  readonly neighbours: readonly string[];
 }
 
 /** See `HostFaults`. */

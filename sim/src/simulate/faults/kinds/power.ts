@@ -47,7 +47,8 @@ export const POWER: Kinds<"crash" | "sigterm" | "power-cut" | "blackout" | "slow
       drawMs: (_random, usual) => usual.downtimeMs(),
       strike({ hosts, host, random, tell }, { ms }) {
         const lost = hosts.cutPower([host], ms, random);
-        tell(`loses power${showLostWrites(lost)}`);
+        const others = lost.neighbours.length === 0 ? "" : `(with ${lost.neighbours.join(", ")} on its host) `;
+        tell(`${others}loses power${showLostWrites(lost)}`);
       },
     },
   },

@@ -2,34 +2,39 @@
 import { constants } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { attempt, fail, naming } from "../../files/errors.ts";
-import { hasFlags, isDirectory, isWithin, type Status } from "../../files/file-system.ts";
+import { hasFlags, isDirectory, isWithin, type OpenFile, type Status } from "../../files/file-system.ts";
 import type { ProcessFiles } from "./process-files.ts";
 import { ownFs } from "../../files/real-files.ts";
 import { type Path, textOf } from "./encoding.ts";
-import { makeFolders, readChunk, statOf, withFile, writeAll } from "./sequences.ts";
+import { makeFolders, readChunk, statOf, withFileSteps, writeAll } from "./sequences.ts";
+import { finish, namingSteps, type Steps } from "./steps.ts";
 
 const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_CREAT, O_EXCL, O_RDONLY, O_WRONLY } = constants;
 
 /** Takes the steps of libuv, which removes the target of a failed copy. */
-export function copyFile(files: ProcessFiles, from: Path, to: Path, how: number | null): void {
+export function copyFile(files: ProcessFiles, from: Path, to: Path, how: number | null): Steps<void> {
   const [path, dest] = [textOf(from), textOf(to)];
-  const flags = O_WRONLY | O_CREAT | (hasFlags(how ?? 0, COPYFILE_EXCL) ? O_EXCL : 0);
-  const copy = (sourceFd: number): void => {
-    const source = files.fileOf(sourceFd);
-    const status = source.stat();
-    withFile(files, files.open(dest, flags, status.mode), (targetFd) => {
-      const target = files.fileOf(targetFd, "write");
-      if (isSameFile(status, target.stat())) return;
-      if (target.stat().size > 0) target.truncate(0);
-      if (target.stat().mode !== status.mode) target.setAttributes({ mode: status.mode });
-      if (isDirectory(status) || hasFlags(how ?? 0, COPYFILE_FICLONE_FORCE)) {
-        ownFs.unlinkSync(dest);
-        fail(isDirectory(status) ? "EISDIR" : "ENOTSUP");
-      }
-      for (let chunk = readChunk(source); chunk.length > 0; chunk = readChunk(source)) writeAll(target, chunk);
+  function* fill(target: OpenFile, source: OpenFile, status: Status): Steps<void> {
+    if (isSameFile(status, target.stat())) return;
+    if (target.stat().size > 0) target.truncate(0);
+    if (target.stat().mode !== status.mode) target.setAttributes({ mode: status.mode });
+    yield;
+    if (isDirectory(status) || hasFlags(how ?? 0, COPYFILE_FICLONE_FORCE)) {
+      attempt(() => ownFs.unlinkSync(dest));
+      fail(isDirectory(status) ? "EISDIR" : "ENOTSUP");
+    }
+    writeAll(target, readChunk(source, status.size));
+  }
+  function* copy(): Steps<void> {
+    yield* withFileSteps(files, files.open(path, O_RDONLY, 0), (sourceFd) => {
+      const source = files.fileOf(sourceFd);
+      const status = source.stat();
+      const flags = O_WRONLY | O_CREAT | (hasFlags(how ?? 0, COPYFILE_EXCL) ? O_EXCL : 0);
+      const targetFd = files.open(dest, flags, status.mode);
+      return withFileSteps(files, targetFd, () => fill(files.fileOf(targetFd, "write"), source, status));
     });
-  };
-  naming({ syscall: "copyfile", path, dest }, () => withFile(files, files.open(path, O_RDONLY, 0), copy));
+  }
+  return namingSteps({ syscall: "copyfile", path, dest }, copy());
 }
 
 /** Throws Node's errors for a copy that `cpSync` refuses. Otherwise it creates the parent of the target. */
@@ -55,13 +60,13 @@ export function checkCopy(files: ProcessFiles, from: Path, to: Path, follows: bo
   if (isDirectory(source) && !isRecursive)
     refuse("ERR_FS_EISDIR", `Recursive option not enabled, cannot copy a directory: ${path}`);
   // If this fails, so does the copy.
-  attempt(() => makeFolders(files, dirname(dest), 0o777));
+  attempt(() => finish(makeFolders(files, dirname(dest), 0o777)));
 }
 
 export function overwriteFile(files: ProcessFiles, from: Path, to: Path, how: number, keepsTimes: boolean): void {
   const { atime, mtime } = ownFs.statSync(textOf(from));
   ownFs.unlinkSync(textOf(to));
-  copyFile(files, from, to, how);
+  finish(copyFile(files, from, to, how));
   if (keepsTimes) ownFs.utimesSync(textOf(to), atime, mtime);
 }
 

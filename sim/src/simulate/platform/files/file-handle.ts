@@ -1,5 +1,6 @@
 import { naming } from "../../files/errors.ts";
 import type { ProcessFiles } from "./process-files.ts";
+import { oneStep } from "./steps.ts";
 
 /** Stands in for the native part of a `FileHandle`. */
 export class FileHandle {
@@ -16,7 +17,7 @@ export class FileHandle {
   }
 
   close(): Promise<void> {
-    return this.#files.promise(() => this.closeSync());
+    return this.#files.promise({ site: "close", steps: oneStep(() => this.closeSync()) });
   }
 
   closeSync(): void {

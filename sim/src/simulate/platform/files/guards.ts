@@ -1,15 +1,15 @@
 /** Guards the real files where no overlay can take a write. */
-import fs from "node:fs";
+import fs, { type PathLike } from "node:fs";
 import { resolve } from "node:path";
 import v8 from "node:v8";
-import { isWithin, WRITE_FLAGS } from "../../files/file-system.ts";
-import { findFiles } from "./process-files.ts";
-import { noteRealWrite, OPEN_IT_WITHIN, refuseRealWrite, WRITES_FILE } from "./real-writes.ts";
+import { WRITE_FLAGS } from "../../files/file-system.ts";
+import { withoutLinks } from "../../files/real-files.ts";
+import { mayWrite, OPEN_IT_WITHIN, refuseRealWrite, WRITES_FILE } from "./real-writes.ts";
 import { findDistantCallSite } from "../call-site.ts";
 import { outsideOfRun, refuse, reportEscape, type RunScope } from "../context.ts";
 import type { Patch, PatchedCall } from "../patches.ts";
 import { realProcess } from "../real-process.ts";
-import { type Path, textOf } from "./encoding.ts";
+import { validPathOf } from "./encoding.ts";
 
 export const NEEDS_NODE = "Only Node, without its permission model, can simulate files";
 
@@ -23,11 +23,11 @@ export function listGuards(): Patch[] {
   return [
     { target: fs.WriteStream.prototype, names: ["once"], handle: noteStream },
     { target: fs.WriteStream.prototype, names: ["write", "end"], handle: guardStream },
-    { target: v8, names: ["writeHeapSnapshot"], handle: (call) => (isIsolated() ? refuseDump() : call.proceed()) },
+    { target: v8, names: ["writeHeapSnapshot"], handle: refuseDump },
     {
       target: realProcess.report,
       names: ["writeReport"],
-      handle: (call) => (isIsolated() ? refuseDump() : call.proceed()),
+      handle: refuseDump,
     },
   ];
 }
@@ -35,23 +35,21 @@ export function listGuards(): Patch[] {
 /** For a call of the binding by a state machine, or other code of the nodes. */
 export function guardOutsideOfProcess(name: string, call: PatchedCall, isSynchronous: boolean): unknown {
   const { context, values, proceed } = call;
-  const file = findWritten(name, values);
-  if (file === undefined) return proceed();
-  if (!isSynchronous) return findDistantCallSite().isTooling ? outsideOfRun(proceed) : refuseRealWrite();
-  const path = typeof file === "number" ? context.run.volumes.real.adopt(file).path : textOf(file as Path);
-  if (!name.startsWith("mkd")) noteRealWrite(context.run, path);
-  return proceed();
+  const { run } = context;
+  if (findWritten(name, values) === undefined) return proceed();
+  if (isSynchronous && isAllowed(run, run.volumes.sharedFolders, name, values)) return proceed();
+  if (findDistantCallSite().isTooling) return outsideOfRun(proceed);
+  return refuse(WRITES_FILE, "Outside of clients and processes, write synchronously to one of sharedFolders");
 }
 
-/** For platforms that have no binding. There, an isolated life can write only synchronously, and only to its shared folders. */
+/** For platforms that have no binding. There, a life can write only synchronously, and only to its shared folders. */
 export function listGuardsWithoutBinding(): Patch[] {
-  const guard = (name: string, { values, proceed }: PatchedCall): unknown => {
-    const access = findFiles()?.settings.access;
+  const guard = (name: string, { context: { run, process }, values, proceed }: PatchedCall): unknown => {
     const file = findWritten(name, values);
-    if (access?.kind !== "isolated" || file === undefined || typeof file === "number") return proceed();
-    const paths = name.startsWith("rename") ? [values[0], file] : [file];
-    const isShared = paths.every((path) => access.sharedFolders.some((each) => isWithin(resolve(String(path)), each)));
-    if (isShared && name.endsWith("Sync")) return proceed();
+    if (file === undefined || typeof file === "number") return proceed();
+    const { sharedFolders } = process?.files ?? run.volumes;
+    if (name.endsWith("Sync") && isAllowed(run, sharedFolders, name, values)) return proceed();
+    if (findDistantCallSite().isTooling) return outsideOfRun(proceed);
     return refuse(WRITES_FILE, `${NEEDS_NODE}. Here, write synchronously to one of sharedFolders`);
   };
   return [fs, fs.promises].flatMap((target) =>
@@ -71,8 +69,14 @@ function findWritten(name: string, [first, second]: readonly unknown[]): unknown
   return CHANGES_FIRST.test(name) && first !== 1 && first !== 2 ? first : undefined;
 }
 
-function isIsolated(): boolean {
-  return findFiles()?.settings.access.kind === "isolated";
+/** Whether all paths that a call changes lie in `sharedFolders`, or belong to the simulator. */
+function isAllowed(run: RunScope, sharedFolders: readonly string[], name: string, values: readonly unknown[]): boolean {
+  const file = findWritten(name, values);
+  const paths = /^(?:rename|link)/u.test(name) ? [values[0], file] : [file];
+  return paths.every((each) => {
+    if (typeof each === "number") return mayWrite(run, sharedFolders, run.volumes.real.adopt(each).path);
+    return mayWrite(run, sharedFolders, withoutLinks(resolve(validPathOf(each as PathLike))));
+  });
 }
 
 /** The constructor of a stream waits for this event. */

@@ -3,14 +3,18 @@
  * creates it notes them. A library may have stored that function, so the constructor of the job notes them too. That
  * works only for `fs.promises`, because the functions with a callback have stored the constructor.
  */
-import fs, { type PathLike, type WriteFileOptions } from "node:fs";
-import { findFiles, type Outcome } from "./process-files.ts";
+import fs, { type OpenMode, type PathLike, type WriteFileOptions } from "node:fs";
+import { type FileCall, findFiles, type Outcome, type ProcessFiles } from "./process-files.ts";
 import { ownFs } from "../../files/real-files.ts";
 import { outsideOfRun, refuse } from "../context.ts";
 import type { Method, Patch, PatchedCall } from "../patches.ts";
 import { callBack, isTooling } from "./binding.ts";
+import { bytesOf } from "./encoding.ts";
 import { forward, IMPORT_FIRST } from "./forwarders.ts";
 import { guardOutsideOfProcess } from "./guards.ts";
+import { siteOf } from "./names.ts";
+import { readToSize, withFileSteps, writeAll } from "./sequences.ts";
+import { namingSteps, oneStep, type Steps } from "./steps.ts";
 
 interface Arguments {
   readonly path: PathLike;
@@ -93,13 +97,10 @@ function runRead(call: PatchedCall): unknown {
   if (path === undefined) return runUnknown(call, "readFile");
   const flag = found?.options.flag ?? "r";
   // The descriptor −1 says that the job has read all, and closed the file.
-  return run(
-    () => ownFs.readFileSync(path, { flag }),
-    (outcome) => {
-      if ("error" in outcome) job.ondone(outcome.error);
-      else job.ondone(null, outcome.value, -1);
-    },
-  );
+  return run({ site: siteOf("readFile", path), steps: readFile(findFiles()!, path, flag) }, (outcome) => {
+    if ("error" in outcome) job.ondone(outcome.error);
+    else job.ondone(null, outcome.value, -1);
+  });
 }
 
 function runWrite(call: PatchedCall): unknown {
@@ -110,14 +111,34 @@ function runWrite(call: PatchedCall): unknown {
   const job = call.self as { readonly ondone: Method };
   const { path, data, options } = found;
   const bytes = typeof data === "string" ? Buffer.from(data, options.encoding ?? "utf8") : (data as Uint8Array);
-  return run(
-    () => ownFs.writeFileSync(path, bytes, options),
-    (outcome) => callBack(job.ondone, outcome, job),
+  return run({ site: siteOf("writeFile", path), steps: writeFile(findFiles()!, path, bytes, options) }, (outcome) =>
+    callBack(job.ondone, outcome, job),
   );
 }
 
-function run(work: () => unknown, done: (outcome: Outcome<unknown>) => void): void {
+function* readFile(files: ProcessFiles, path: PathLike, flag: OpenMode): Steps<Buffer> {
+  return yield* withFileSteps(files, ownFs.openSync(path, flag), (fd) =>
+    namingSteps({ syscall: "read" }, readToSize(files.fileOf(fd))),
+  );
+}
+
+function* writeFile(
+  files: ProcessFiles,
+  path: PathLike,
+  bytes: ArrayBufferView,
+  options: Arguments["options"],
+): Steps<void> {
+  const write = (fd: number): void => writeAll(files.fileOf(fd, "write"), bytesOf(bytes));
+  yield* withFileSteps(files, ownFs.openSync(path, options.flag!, options.mode), (fd) =>
+    namingSteps(
+      { syscall: "write" },
+      oneStep(() => write(fd)),
+    ),
+  );
+}
+
+function run(call: FileCall<unknown>, done: (outcome: Outcome<unknown>) => void): void {
   const files = findFiles()!;
-  if (isTooling(files)) process.nextTick(done, files.perform("tooling", work));
-  else files.later(work, done);
+  if (isTooling(files)) process.nextTick(done, files.performForTooling(call.steps));
+  else files.later(call, done);
 }

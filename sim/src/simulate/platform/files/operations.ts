@@ -7,22 +7,22 @@ import { dirname, sep } from "node:path";
 import { attempt, fail, naming } from "../../files/errors.ts";
 import { type Attributes, isDirectory, type OpenFile, type Status } from "../../files/file-system.ts";
 import type { ProcessFiles, Route } from "./process-files.ts";
+import { OverlayFile } from "../../files/overlay-file.ts";
 import { realFs } from "../../files/real-files.ts";
 import { bytesOf, direntTypeOf, type Encoding, encodeName, encodeStatus, type Path, textOf } from "./encoding.ts";
 import { checkCopy, copyFile, copyFolder, overwriteFile } from "./copies.ts";
 import { FileHandle } from "./file-handle.ts";
-import { makeFolders, readAll, removeTree, statOf, withFile, writeAll } from "./sequences.ts";
+import { makeFolder, makeFolders, readAll, removeFolder, removeTree, statOf, withFile, writeAll } from "./sequences.ts";
+import { namingSteps, oneStep, type Steps } from "./steps.ts";
 
-type Operation = (files: ProcessFiles, ...values: never[]) => unknown;
+type Operation<Result = unknown> = (files: ProcessFiles, ...values: never[]) => Result;
 
 /** The results of {@link listMissingCodes}. */
 const missingCodes: Record<string, string[]> = {};
 
 /** Their first argument is a descriptor. */
-export const ON_DESCRIPTORS: Readonly<Record<string, Operation>> = {
+const ON_DESCRIPTORS: Readonly<Record<string, Operation>> = {
   close: (files, fd: number) => naming({ syscall: "close" }, () => files.close(fd)),
-  fsync: (files, fd: number) => onFile(files, "fsync", fd, (file) => file.sync()),
-  fdatasync: (files, fd: number) => onFile(files, "fdatasync", fd, (file) => file.sync()),
   fstat: (files, fd: number, isBig: unknown) => onFile(files, "fstat", fd, (file) => encodeStatus(file.stat(), isBig)),
   read: (files, fd: number, view: ArrayBufferView, offset: number, length: number, position: number | bigint) =>
     onFile(files, "read", fd, (file) =>
@@ -51,7 +51,7 @@ export const ON_DESCRIPTORS: Readonly<Record<string, Operation>> = {
     changeFile(files, "futime", fd, (file) => file.setAttributes(timesOf(atime, mtime))),
 };
 
-export const ON_PATHS: Readonly<Record<string, Operation>> = {
+const ON_PATHS: Readonly<Record<string, Operation>> = {
   open,
   openFileHandle: (files, path: Path, flags: number, mode: number) =>
     new FileHandle(files, open(files, path, flags, mode)),
@@ -85,12 +85,6 @@ export const ON_PATHS: Readonly<Record<string, Operation>> = {
     return withTypes ? [encoded, names.map((name) => typeAt(files, textOf(path) + sep + name))] : encoded;
   },
   readdirRecursive,
-  mkdir: (files, given: Path, mode: number, isRecursive: boolean) =>
-    naming({ syscall: "mkdir", path: textOf(given) }, () => {
-      if (isRecursive) return makeFolders(files, textOf(given), mode);
-      const { system, path } = files.route(textOf(given), false, "mkdir");
-      return system.mkdir(path, mode);
-    }),
   mkdtemp(files, prefix: Path, encoding: Encoding) {
     const template = `${textOf(prefix)}XXXXXX`;
     return naming({ syscall: "mkdtemp", path: template }, () => {
@@ -107,25 +101,57 @@ export const ON_PATHS: Readonly<Record<string, Operation>> = {
   link: linkOperation("link"),
   rename: linkOperation("rename"),
   unlink: (files, given: Path) => changePath(files, "unlink", given, false, ({ system, path }) => system.unlink(path)),
-  rmdir: (files, given: Path) => changePath(files, "rmdir", given, false, ({ system, path }) => system.rmdir(path)),
+  rmdir: (files, path: Path) =>
+    naming({ syscall: "rmdir", path: textOf(path) }, () => removeFolder(files, textOf(path))),
   rmSync: (files, path: Path) => naming({ syscall: "rm", path: textOf(path) }, () => removeTree(files, textOf(path))),
   chmod: attributeOperation("chmod", true, (mode) => ({ mode })),
   chown: attributeOperation("chown", true, (uid, gid) => ({ uid, gid })),
   lchown: attributeOperation("lchown", false, (uid, gid) => ({ uid, gid })),
   utimes: attributeOperation("utime", true, timesOf),
   lutimes: attributeOperation("lutime", false, timesOf),
-  copyFile,
   cpSyncCheckPaths: checkCopy,
   cpSyncOverrideFile: overwriteFile,
   cpSyncCopyDir: copyFolder,
 };
 
+/** If these are asynchronous, other calls may come between their system calls. */
+const IN_STEPS: Readonly<Record<string, Operation<Steps<unknown>>>> = {
+  fsync: (files, fd: number) => namingSteps({ syscall: "fsync" }, sync(files, fd)),
+  fdatasync: (files, fd: number) => namingSteps({ syscall: "fdatasync" }, sync(files, fd)),
+  mkdir: (files, given: Path, mode: number, isRecursive: boolean) =>
+    namingSteps<unknown>(
+      { syscall: "mkdir", path: textOf(given) },
+      isRecursive ? makeFolders(files, textOf(given), mode) : oneStep(() => makeFolder(files, textOf(given), mode)),
+    ),
+  copyFile,
+};
+
+/** Returns undefined for an unknown function. Nothing happens before the first step. */
+export function findSteps(files: ProcessFiles, name: string, values: readonly unknown[]): Steps<unknown> | undefined {
+  const operation = ON_DESCRIPTORS[name] ?? ON_PATHS[name];
+  if (operation === undefined) return IN_STEPS[name]?.(files, ...(values as never[]));
+  return oneStep(() => operation(files, ...(values as never[])));
+}
+
+export function isSync(name: string): boolean {
+  return name === "fsync" || name === "fdatasync";
+}
+
 /** Throws Node's errors for the arguments that it validates natively. The real functions get an empty path, so they touch no file. */
 export function validateArguments(name: string, [first, second, third]: readonly unknown[]): void {
   const isFd = Number.isInteger(first) && (first as number) >= 0 && (first as number) < 2 ** 31;
-  if (name in ON_DESCRIPTORS && !isFd) realFs.fstatSync(first as number);
+  if ((name in ON_DESCRIPTORS || isSync(name)) && !isFd) realFs.fstatSync(first as number);
   if (name === "access" && second !== undefined) attempt(() => realFs.accessSync("", second as number));
   if (name === "copyFile" && third !== undefined) attempt(() => realFs.copyFileSync("", "", third as number));
+}
+
+function* sync(files: ProcessFiles, fd: number): Steps<void> {
+  const file = files.fileOf(fd);
+  // Another thread may close a real descriptor before the second step.
+  if (!(file instanceof OverlayFile)) return file.sync();
+  const beganMs = files.volume.journal.nowMs();
+  yield;
+  file.sync(beganMs);
 }
 
 function onFile<T>(files: ProcessFiles, syscall: string, fd: number, work: (file: OpenFile) => T): T {

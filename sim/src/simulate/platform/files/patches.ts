@@ -13,6 +13,7 @@ import { prepareOpendir } from "./directories.ts";
 import { forward, IMPORT_FIRST } from "./forwarders.ts";
 import { listGuards, listGuardsWithoutBinding, NEEDS_NODE } from "./guards.ts";
 import { listJobPatches } from "./jobs.ts";
+import { finish } from "./steps.ts";
 import { startWatching, unwatchFile, watchFile } from "./watchers.ts";
 
 let patches: readonly Patch[] | undefined;
@@ -39,7 +40,7 @@ export function adoptFileResource(type: string, resource: object): void {
   if (hasBinding && !isOfOpendir && type !== "FSREQPROMISE") return;
   if (findDistantCallSite().isTooling) return awaitLoader();
   const { settings, volume } = findFiles()!;
-  if (type === "DIRHANDLE" && (!hasBinding || (settings.access.kind !== "isolated" && !volume.tree.isChanged))) return;
+  if (type === "DIRHANDLE" && (!hasBinding || (settings.role !== "entry" && !volume.tree.isChanged))) return;
   reportEscape("uses a real file", hasBinding ? IMPORT_FIRST : `${NEEDS_NODE}. Here, use a synchronous call`);
   // The process must not go on in real time.
   if (isOfOpendir) Object.defineProperty(resource, "oncomplete", { get: () => () => undefined, set() {} });
@@ -51,7 +52,9 @@ function listBypasses(binding: Readonly<Record<string, unknown>>): Patch[] {
   const promises = forward(fs.promises, ["opendir"]);
   const prototypeOf = (type: unknown): object => (type as Method).prototype as object;
   return [
-    inProcess(callbacks, "opendirSync", (files, { values }) => prepareOpendir(files, values[0], values[1])()),
+    inProcess(callbacks, "opendirSync", (files, { values }) =>
+      finish(prepareOpendir(files, values[0], values[1]).steps),
+    ),
     inProcess(promises, "opendir", async (files, { values }) =>
       files.promise(prepareOpendir(files, values[0], values[1])),
     ),
