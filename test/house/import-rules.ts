@@ -255,6 +255,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/server/guard-sources",
       "@quorate/server/package-file",
       "@quorate/server/tokens-file",
+      "@quorate/sim/job-protocol",
     ],
     libraries: {
       commander: "",
@@ -326,6 +327,7 @@ const SIMULATE_LAYERS = [
   "processes",
   "run",
   "search",
+  "job",
 ].map((folder) => `simulate/${folder}`);
 const CAMPAIGN_LAYERS = [
   "facts",

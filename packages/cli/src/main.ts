@@ -21,8 +21,8 @@ async function main(): Promise<void> {
     const withUserCommand = separateUserCommand(program, args);
     // Other users must not be able to read the files that `quorate` creates, such as data folders
     // and private keys. A program of the user gets the user's umask.
-    if (withUserCommand === null) process.umask(0o077);
-    else args = withUserCommand;
+    if (withUserCommand !== null) args = withUserCommand;
+    else if (args[0] !== "simulate") process.umask(0o077);
     await program.parseAsync(args, { from: "user" });
   } catch (error) {
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : EXIT_USAGE;

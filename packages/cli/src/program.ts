@@ -199,6 +199,11 @@ const COMMANDS: Readonly<Record<string, readonly CommandEntry[]>> = {
       load: async () => (await import("./tools/check.ts")).addCheckCommand,
     },
     {
+      name: "simulate",
+      summary: "search your simulations for failures, on all cores",
+      load: async () => (await import("./tools/simulate/simulate.ts")).addSimulate,
+    },
+    {
       name: "completion",
       summary: "print the completion script for a shell",
       load: async () => {

@@ -87,8 +87,9 @@ export interface SimulationOptions {
   /** The seed of the first run. The default is 1. */
   readonly seed?: number;
   /**
-   * The maximum number of seeds, not counting those that `fc.pre` skips. Without this option, a search with a database also ends after about 45 CPU seconds, those
-   * of the server included. The default is 20, or with `nodes: 0` as many as take 30 to 60 CPU seconds.
+   * The maximum number of seeds, not counting those that `fc.pre` skips. Without this option, a search with a database also
+   * ends after about 45 CPU seconds, those of the server included. The default is 20, or with `nodes: 0` as
+   * many as take 30 to 60 CPU seconds.
    */
   readonly seeds?: number;
   /** Simulated seconds of load in each run. The default is 4. */
@@ -211,6 +212,13 @@ export interface ApplicationRun {
     readonly faults: readonly ApplicationFault[];
     /** Whether the processes keep the latencies and fault rates of the original seed. */
     readonly keepsRates?: boolean;
+  };
+  /** The checks that do not end this run, because `quorate simulate` has looked for the failures behind them. */
+  readonly passesOver?: {
+    /** Indexes in the option `invariants`. */
+    readonly invariants: readonly number[];
+    /** The words of calls of `violated`, without their values. */
+    readonly violations: readonly string[];
   };
   /** How each drawn value has shrunk. */
   readonly draws?: Readonly<Record<string, string>>;

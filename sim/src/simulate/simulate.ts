@@ -1,13 +1,18 @@
 import { checkOptions, compileOptions } from "./check-options.ts";
+import { Job } from "./job/job.ts";
 import type { ApplicationResult, SimulationOptions } from "./options.ts";
 import { simulateApplication } from "./search/simulate-application.ts";
 import { SimulationError } from "./simulation-error.ts";
+import { findCallSite } from "./platform/call-site.ts";
+import { findContext } from "./platform/context.ts";
 import { trackStatements } from "./platform/real-databases.ts";
 import { preparePlatform } from "./platform/platform.ts";
 
 // Libraries store `Date.now` or `Math.random` when they are loaded, which is before any run.
 preparePlatform();
 trackStatements();
+
+const job = Job.takeFromEnvironment();
 
 /**
  * Runs your clients, machines and services with real nodes in virtual time, under faults. Clients and invariants get what
@@ -29,6 +34,9 @@ trackStatements();
  */
 export async function simulate(options: SimulationOptions): Promise<ApplicationResult> {
   checkOptions("simulate", arguments);
+  // `withVirtualPlatform` refuses a call from within a run.
+  if (job !== null && options.replay === undefined && findContext() === undefined)
+    return job.simulate(findCallSite().line, (print) => compileOptions("simulate", { ...options, print }));
   const result = await simulateApplication(compileOptions("simulate", options));
   if (result.failure !== null) throw new SimulationError(result.failure);
   return result;

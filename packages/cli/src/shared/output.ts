@@ -33,6 +33,11 @@ export function printMessage(line: string): void {
   writeLine(process.stderr, `quorate: ${line}`);
 }
 
+/** Prints a further line of a message. */
+export function printDetail(line: string): void {
+  writeLine(process.stderr, `  ${line}`);
+}
+
 /** Prints a table with a header row and aligned columns. */
 export function printTable(columns: readonly string[], rows: readonly (readonly (string | number)[])[]): void {
   const cells = [columns, ...rows].map((row) => row.map((cell) => safeFor(process.stdout, String(cell))));

@@ -47,6 +47,8 @@ export async function describeFailure(
     lines.push("Shrinking has left out the other requests of the clients, which have failed with ECONNRESET.");
   if (replay.substitute !== undefined)
     lines.push("Shrinking has found this simpler run in another seed. failure.replay repeats it.");
+  if (replay.passesOver !== undefined)
+    lines.push("This run passes over another failure that comes earlier in it, and that may be the cause of this one.");
   if (outcome.skippedTtls.length > 0)
     lines.push(
       `A skip of time has ended the TTL of ${outcome.skippedTtls.join(", and of ")}.`,

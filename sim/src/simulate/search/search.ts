@@ -10,6 +10,7 @@ import type { RunOutcome } from "../run/run.ts";
 import { CallTally } from "../story/call-tally.ts";
 import { describeOtherReply } from "../story/statements/exchange.ts";
 import { COUNTED_IF_USED, showEvent } from "../story/story.ts";
+import { kindOf } from "./failure-kinds.ts";
 import { shrinkAcrossSeeds } from "./fewer-kinds.ts";
 import { addCounts, describeFailure, summarize, type WholeFailure, zeroCounts } from "./report.ts";
 import { runSaved } from "./run-saved.ts";
@@ -25,8 +26,8 @@ const SKIPS_MAX = { atFirst: 20, perRun: 10 };
 /** A run with a violation. */
 export interface Finding {
   readonly outcome: RunOutcome;
-  /** False for a replay, and if it took several runs to see the violation. */
-  readonly canShrink: boolean;
+  /** Its seed with all calls and faults. Null if it cannot be shrunk: it is a replay, or the violation needs several runs. */
+  readonly run: ApplicationRun | null;
 }
 
 export class Search {
@@ -135,7 +136,7 @@ export class Search {
 
   async #judge(run: ApplicationRun, first: RunOutcome): Promise<Finding | null> {
     const outcome = await judgeAgain(this.#options, run, first);
-    return outcome.violation === null ? null : { outcome, canShrink: true };
+    return outcome.violation === null ? null : { outcome, run };
   }
 
   #printWarnings({ warnings }: RunOutcome): void {
@@ -151,12 +152,20 @@ export class Search {
 /** Shrinks a finding, and writes its report. */
 export async function explain(
   options: AnyOptions,
-  { outcome, canShrink }: Finding,
+  { outcome, run }: Finding,
   limits?: ShrinkLimits,
 ): Promise<WholeFailure> {
-  if (!canShrink) return describeFailure(options, outcome, []);
+  if (run === null) return describeFailure(options, outcome, []);
   const best = await shrinkAcrossSeeds(options, outcome, limits);
-  return describeFailure(options, best, listGains(outcome, best));
+  return describeFailure(options, await withAllChecks(options, best), listGains(outcome, best));
+}
+
+/** Shrinking may have removed the earlier failures that a run passes over. */
+async function withAllChecks(options: AnyOptions, failed: RunOutcome): Promise<RunOutcome> {
+  const { passesOver, ...run } = failed.replay;
+  if (passesOver === undefined) return failed;
+  const checked = await runSaved(options, run);
+  return checked.violation !== null && kindOf(checked, options) === kindOf(failed, options) ? checked : failed;
 }
 
 /**
@@ -177,7 +186,7 @@ async function judgeAgain(options: AnyOptions, run: ApplicationRun, outcome: Run
 /** The story of that one run does not explain such a violation. */
 function blame(outcome: RunOutcome, invariant: "L1" | "U13", witness: string): Finding {
   const story = { ...outcome.story, events: [] };
-  return { outcome: { ...outcome, story, violation: { invariant, witness, atMs: 0 } }, canShrink: false };
+  return { outcome: { ...outcome, story, violation: { invariant, witness, atMs: 0 } }, run: null };
 }
 
 function describeDifference(first: RunOutcome, second: RunOutcome): string | null {

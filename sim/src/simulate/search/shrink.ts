@@ -17,6 +17,7 @@ import { AFTERMATH_MS } from "../faults/load.ts";
 import { LEFT_OUT } from "../clients/call-steps.ts";
 import type { AimedFault, AnyOptions, ApplicationRun } from "../options.ts";
 import type { RunOutcome } from "../run/run.ts";
+import { wordsOf } from "./failure-kinds.ts";
 import type { ShrinkBudget } from "./shrink-budget.ts";
 import { COUNTED, COUNTED_IF_USED } from "../story/story.ts";
 
@@ -197,10 +198,8 @@ export function signatureOf(outcome: RunOutcome): string {
 }
 
 /** Returns the words of a violation without its values. All calls of `violated` have one signature, but may mean other bugs. */
-export function wordingOf({ violation }: RunOutcome, { processes = {} }: AnyOptions): string {
-  const [firstLine] = violation!.witness.split("\n");
-  const words = firstLine!.replaceAll(/"[^"]*"|\B'[^']*'|\[.*\]|\{.*\}/gu, " ").match(/[\p{L}\p{N}_-]+/gu) ?? [];
-  return words.filter((word) => !/\d/u.test(word) && !Object.hasOwn(processes, word)).join(" ");
+export function wordingOf({ violation }: RunOutcome, options: AnyOptions): string {
+  return wordsOf(violation!.witness, options);
 }
 
 function endOf(fault: AimedFault, atMs: number): number {

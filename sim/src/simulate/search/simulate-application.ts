@@ -37,7 +37,7 @@ async function replayApplication(
   if (repeated === null) return null;
   const { run, outcome } = repeated;
   search.count(outcome);
-  if (outcome.violation !== null) return { finding: { outcome, canShrink: false } };
+  if (outcome.violation !== null) return { finding: { outcome, run: null } };
   return { finding: search.judgeAllRuns() ?? (await search.repeat(run, outcome)) };
 }
 
