@@ -99,6 +99,7 @@ export class Relay {
       signal: () => this.#shutDown(),
       exception: () => false,
       rejection: () => false,
+      warning: () => false,
     };
     const listener = this.#tcp.listen({ address: "0.0.0.0", port: server.kind.port }, (socket) => this.#accept(socket));
     must(typeof listener !== "string", "a database is alone on its host");
