@@ -6,6 +6,7 @@ import type { ConnectOptions } from "@quorate/sdk";
 import { replaceFile } from "../../../packages/log/src/disk/whole-file.ts";
 import { encodeIdleTimes, IDLE_TIMES_FILE } from "../../../packages/log/src/host/idle-times-file.ts";
 import { setKnobs } from "../../../sim/src/world/facts/data-limits.ts";
+import { StateChecks } from "../../../sim/src/campaign/invariants/state-checks.ts";
 import { Handovers } from "../../../sim/src/campaign/scenarios/mix/handovers.ts";
 import { Random } from "../../../sim/src/world/facts/random.ts";
 import type { Target } from "../../../sim/src/campaign/scenarios/workloads/workload.ts";
@@ -212,6 +213,7 @@ export class Run {
     const prepared = this.#component.prepare?.(this);
     const { hasTwins = true, agesMs } = this.#component;
     if (hasTwins && (this.small === null || seed % SMALL_TWINS_ONE_IN === 0)) this.#addTwins();
+    else if (hasTwins) this.cluster.observe(new StateChecks((_invariant, witness) => assert.fail(witness)));
     if (agesMs !== undefined && this.small === null) await this.#ageGroups(agesMs);
     await (this.layout ?? this.cluster).start();
     while (this.callers.length < callers) this.callers.push(this.createCaller(this.callers.length));
