@@ -13,7 +13,7 @@ const { setTimeout: sleep, setImmediate: nextTurn } = timers;
 const derive = promisify(scrypt);
 const logs = [pino(), pino(pino.destination({ sync: false }))];
 const RealDate = Date;
-const { findFailure } = await import("quorate/sim");
+const { findFailure, readRepro, simulate, SimulationError, writeFailure } = await import("quorate/sim");
 const { random } = Math;
 
 const ONE_RUN = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
@@ -45,3 +45,9 @@ assert.match((await runAlone(async () => void Promise.reject(new Error("stray"))
 const web = () => void http.createServer((request, reply) => request.pipe(reply)).listen(80);
 const post = async () => assert.equal(await (await fetch("http://web", { method: "POST", body: "a" })).text(), "a");
 assert.equal((await runAlone(post, { processes: { web } }))?.text, undefined);
+
+const failing = { ...ONE_RUN, clients: [async (_q, { violated }) => violated("wrong")] };
+const error = await simulate(failing).catch((thrown) => thrown);
+assert.ok(error instanceof SimulationError);
+const [saved] = writeFailure("failures", error.failure);
+await assert.rejects(simulate({ ...failing, replay: readRepro(saved) }), { message: error.message });

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { transformSync } from "esbuild";
 import { sampleRows } from "../abridged.ts";
 import { examplesOf } from "../docs/run-examples.ts";
-import { finished } from "../quorate/command.ts";
+import { BIN, finished } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
 import { ROOT } from "../runner/find.ts";
 
@@ -25,6 +25,7 @@ const RUNNERS = [
     format: "esm",
     needs: VITEST,
     command: [VITEST, "run", "--globals", `--testTimeout=${TIMEOUT_MS}`],
+    inOneProcess: ["--pool=threads"],
   },
   { name: "Jest", format: "cjs", needs: JEST, command: [JEST, "-i", "--transform={}", `--testTimeout=${TIMEOUT_MS}`] },
 ] as const;
@@ -80,5 +81,18 @@ for (const { name, format, command, ...runner } of sampleRows(RUNNERS)) {
       /U1 in seed \d+: the accounts hold -?\d+ together\n[^]*"accounts\/ann".*program\.test\.js:\d+/u,
     );
     assert.match(stdout + stderr, /locks lost: 1/u);
+
+    write(
+      "till.test.js",
+      examplesOf("guide/long-searches.md")[0]!.replace(/.*"node:test";/u, "head" in runner ? "$&" : ""),
+    );
+    const [file, ...args] = [
+      ...("needs" in runner ? command : []),
+      ...("inOneProcess" in runner ? runner.inOneProcess : []),
+      "till.test.js",
+    ];
+    const search = [BIN, "simulate", file!, "--seeds=4", "--jobs=1", "--", ...args];
+    const searched = await finished(spawn(process.execPath, search, options));
+    assert.match(searched.stdout, /cents were rounded[^]* in 4 runs/u, searched.stderr);
   });
 }

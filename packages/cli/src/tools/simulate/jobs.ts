@@ -11,7 +11,7 @@ const GRACE_MS = 10_000;
 
 const HOW_TO_RUN =
   "It must call simulate() when you run it with node, at its top level or in a test of node:test. " +
-  "If your test needs Jest or vitest, move its simulation into a function of another module, and pass a file that calls that";
+  "For Jest or vitest, pass the runner as the file, as docs/guide/long-searches.md shows";
 
 export class Jobs {
   readonly #program: Program;

@@ -5,16 +5,19 @@ import type { Coordinator } from "./coordinator.ts";
 import type { Program } from "./job-process.ts";
 import type { Failure, Simulation } from "./simulation.ts";
 
+const SLOW_START_MS = 5_000;
+
 export function countFailures({ simulations, replayed }: Coordinator): number {
   if (replayed !== null) return replayed.text === null ? 0 : 1;
   return simulations.values().reduce((sum, { failures, miss }) => sum + (miss === null ? failures.size : 1), 0);
 }
 
-/** Returns the share of the search that is done, and the line of progress. */
-export function showProgress(coordinator: Coordinator): [share: number, text: string] {
+/** Returns the share of the search that is done, and the line of progress. Returns null if there is nothing to say yet. */
+export function showProgress(coordinator: Coordinator): [share: number, text: string] | null {
   const { plan, passedMs } = coordinator;
   const simulations = [...coordinator.simulations.values()];
-  if (simulations.length === 0) return [0, "waiting for the first call of simulate()"];
+  if (simulations.length === 0)
+    return performance.now() < SLOW_START_MS ? null : [0, "waiting for the first call of simulate()"];
   const seeds = simulations.reduce((sum, each) => sum + each.seeds, 0);
   const failures = simulations.flatMap((each) => [...each.failures.values()]);
   const unsaved = failures.filter(({ file }) => file === null).length;

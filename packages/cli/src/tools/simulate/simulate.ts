@@ -86,7 +86,8 @@ async function simulate(program: Program, options: SimulateOptions): Promise<num
   {
     using _ticks = setInterval(() => {
       jobs.tick(TICK_MS);
-      if (replay === undefined) progress.show(...showProgress(coordinator));
+      const line = replay === undefined ? showProgress(coordinator) : null;
+      if (line !== null) progress.show(...line);
     }, TICK_MS);
     await jobs.run(replay === undefined ? Math.min(options.jobs ?? availableParallelism(), seeds ?? Infinity) : 1);
   }
