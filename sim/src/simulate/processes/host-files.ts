@@ -3,28 +3,22 @@
  *
  * `begin` and the invariants share one host. Each other host starts with a copy of what `begin` has written there.
  */
-import { resolve } from "node:path";
-import { fileURLToPath } from "node:url";
-import { QuorateError } from "@quorate/base";
 import { Random } from "../../world/facts/random.ts";
 import type { MachineClocks } from "../../world/machine-clocks.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import type { StepCounter } from "../clients/steps.ts";
 import type { Mix } from "../faults/mix.ts";
 import type { Stage } from "../faults/stage.ts";
-import { attempt } from "../files/errors.ts";
-import { realFs, withoutLinks } from "../files/real-files.ts";
 import type { FileSettings } from "../files/settings.ts";
 import { Volume } from "../files/volume.ts";
 import type { AnyOptions } from "../options.ts";
 import { findDistantCallSite } from "../platform/call-site.ts";
-import { findContext, type Identity, outsideOfRun } from "../platform/context.ts";
+import { findContext, type Identity } from "../platform/context.ts";
 import { showStep } from "../platform/files/names.ts";
+import { checkFolders, resolveFolder } from "../platform/files/shared-folders.ts";
 
 /** The time of a system call that the page cache serves, on a thread that runs at once. */
 const FASTEST_MS = 0.01;
-
-type Folders = readonly (string | URL)[];
 
 export class HostFiles {
   readonly #options: AnyOptions;
@@ -111,15 +105,4 @@ export class HostFiles {
   #nowMs(): number {
     return this.#findStage().cluster.time.nowMs;
   }
-}
-
-function checkFolders(option: string, folders: Folders = []): void {
-  const missing = folders.map(resolveFolder).find((path) => !attempt(() => realFs.statSync(path))?.isDirectory());
-  if (missing === undefined) return;
-  const message = `simulate: ${option} names ${missing}, which is not a folder. Create it before the simulation, or in begin.`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
-}
-
-function resolveFolder(given: string | URL): string {
-  return withoutLinks(outsideOfRun(() => resolve(typeof given === "string" ? given : fileURLToPath(given.href))));
 }

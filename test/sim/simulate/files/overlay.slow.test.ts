@@ -4,6 +4,7 @@ import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { room } from "quorate";
 import { findFailure } from "quorate/sim";
 import { ROOT } from "../../../runner/find.ts";
 import { writeProject } from "../modules/project.ts";
@@ -157,6 +158,20 @@ test("an invariant that reads a file which a client has changed privately fails 
   const { failure } = await findFailure(options);
   assert.match(failure?.witness, /data\.txt" in an invariant.*client 1 has changed that file.*sharedFolders/u);
   assert.equal((await findFailure({ ...options, sharedFolders: [folder] })).failure?.witness, "charged twice");
+});
+
+test("a method of a room can write a real file only in a shared folder", async (t) => {
+  const { folder, read } = writeService(t, "");
+  const files = room({ name: "files", state: {}, methods: { write: (_c, path) => fs.writeFileSync(path, "new") } });
+  async function client(q) {
+    const one = q.room(files).at("one");
+    await one.write(join(folder, "shared/old.txt"));
+    await one.write(join(folder, "data.txt"));
+  }
+  const options = { nodes: 1, app: { files }, clients: [client], sharedFolders: [join(folder, "shared")] };
+  const { failure } = await findFailure({ ...CALM, ...options });
+  assert.match(failure?.text, /writes to a real file.*sharedFolders/u);
+  assert.deepEqual([read("shared/old.txt"), read("data.txt")], ["new", "real"]);
 });
 
 test("begin may create a shared folder with its parents, but not remove those", async (t) => {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { execFile, execFileSync, spawnSync } from "node:child_process";
-import fs from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -100,6 +99,11 @@ const RACES = [
       const [seen] = await all(text("f"), ...appends);
       return seen === "old" ? "before all" : "after one";`,
     possible: ["after one"],
+  },
+  {
+    what: "the error that a callback gets has no frames",
+    body: `return new Promise((resolve) => fs.unlink("none", (error) => resolve(error.stack)));`,
+    possible: ["Error: ENOENT: no such file or directory, unlink 'none'"],
   },
   {
     what: "the reads of one directory keep their order",

@@ -41,10 +41,13 @@ test("the processes of one host share its files, its watchers, its name and its 
     seen.push([os.hostname(), fs.existsSync("a.pid"), events, before, isRunning(seen.pid)]);`,
   );
   await simulate(options);
-  assert.deepEqual(seen.toSorted(), [
-    ["box", true, ["rename a.pid", "change a.pid"], true, "ESRCH"],
-    ["c", false, [], "ESRCH", "ESRCH"],
-  ]);
+  assert.deepEqual(
+    seen.toSorted(([one], [other]) => one.localeCompare(other)),
+    [
+      ["box", true, ["rename a.pid", "change a.pid"], true, "ESRCH"],
+      ["c", false, [], "ESRCH", "ESRCH"],
+    ],
+  );
 });
 
 const INCREMENT = `const count = Number(await fs.promises.readFile("count", "utf8").catch(() => 0));

@@ -12,7 +12,7 @@ import { atEndOfLife, findContext, refuse, type RunScope, type VirtualPlatform }
 import { halt } from "../death.ts";
 import { Reference } from "../event-loop.ts";
 import { findDevice, STANDARD_STREAMS } from "../../files/devices.ts";
-import { attempt, fail } from "../../files/errors.ts";
+import { attempt, fail, systemCodeOf } from "../../files/errors.ts";
 import {
   type FileSystem,
   type Following,
@@ -207,7 +207,7 @@ export class ProcessFiles {
     const advance: Job["advance"] = () => {
       this.#presentCall = number;
       const step = onBehalfOf(site, () => this.#perform("asynchronous", () => steps.next()));
-      if ("error" in step) outcome = step;
+      if ("error" in step) outcome = { error: withoutFrames(step.error) };
       else if (step.value.done) outcome = { value: step.value.value };
       else return step.value.value ?? "system-call";
       return "result";
@@ -295,6 +295,11 @@ export class ProcessFiles {
   #closeAll(): void {
     for (const fd of this.#open.keys()) if (isVirtual(fd)) this.close(fd);
   }
+}
+
+/** In Node, the error of an asynchronous system call has no frames. Here they would all be the simulator's. */
+function withoutFrames(error: unknown): unknown {
+  return systemCodeOf(error) === undefined ? error : Object.assign(error as Error, { stack: String(error) });
 }
 
 function isVirtual(fd: number): boolean {
