@@ -7,7 +7,7 @@
  * 3. In many runs, a broadcast reaches only a bare majority in time, so that the replicas differ.
  * 4. Faults of processes are rationed, and only a few overlap, so that the protocol makes the progress that its bugs need.
  *
- * A database has no protocol to stall. It gets a few outages in any theme, mostly while it syncs a commit.
+ * A database has no protocol to stall. It gets a few outages in any theme, often while it syncs a commit.
  *
  * Each draw is keyed by its step, so a run changes little if shrinking drops a fault.
  */
@@ -33,7 +33,7 @@ const SIGNALS_MAX = 3;
 const OUTAGES_MAX = 2;
 const OUTAGE_MS = { least: 100, most: 8_000 };
 /** Multiply the run's rates at the sync of a database. One stall holds up all of its commits. */
-const AT_COMMITS = { outages: 5, stalls: 0.2 };
+const AT_COMMITS = { outages: 15, stalls: 0.2 };
 const FAULT_MS_MAX = 10_000;
 /** The assumed number of receivers of a first broadcast. */
 const FIRST_FAN_OUT = 3;
