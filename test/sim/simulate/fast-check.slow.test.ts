@@ -14,7 +14,11 @@ for (const [version, fc] of Object.entries({ 4: fc4, 5: fc5 })) {
       ...CALM,
       seeds: 8,
       clients: [async (_q, { draw }) => fc.pre(draw(fc.boolean()))],
-      invariants: [async () => void judged++],
+      invariants: [
+        async () => {
+          judged += 1;
+        },
+      ],
     });
     assert.equal(runs, 8);
     assert.ok(counts[SKIPPED] > 0);
