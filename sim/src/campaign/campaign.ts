@@ -69,6 +69,11 @@ export interface CampaignResult {
   readonly runs: number;
   readonly simulatedSeconds: number;
   readonly wallSeconds: number;
+  /**
+   * The CPU time of the runs of each scenario, of each workload and with models, without repetitions and shrinking. The
+   * workloads of a run get equal parts of its time.
+   */
+  readonly cpuSeconds: Readonly<Record<string, number>>;
   readonly events: number;
   readonly operations: number;
   readonly violations: number;
@@ -118,6 +123,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignRes
   const { steering = new Steering() } = options;
   const coverage = new Map(Object.entries(new Coverage().all()));
   const add = (name: string, count: number): void => void coverage.set(name, (coverage.get(name) ?? 0) + count);
+  const cpuSeconds: Record<string, number> = {};
   const beganMs = performance.now();
   const searched: Record<Verdict, number> = { linearizable: 0, "not-linearizable": 0, unknown: 0 };
   const totals = { runs: 0, events: 0, operations: 0, violations: 0, repeatedRuns: 0, divergedRuns: 0 };
@@ -130,7 +136,9 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignRes
     if (options.skips?.(plan) === true) continue;
     const { seed, schedule, ...course } = await drawCase(options.seed + index, plan, steering, options);
     const { config } = course;
+    const cpuMsBefore = cpuMs();
     const result = await runOnce(config, seed, schedule);
+    addCpuTime(cpuSeconds, plan, (cpuMs() - cpuMsBefore) / 1000);
     steering.report(index, course, result.coverage);
     if (index % REPEAT_EVERY === 0 && options.repeatsRuns !== false) {
       totals.repeatedRuns += 1;
@@ -160,11 +168,18 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignRes
   return {
     ...length,
     wallSeconds,
+    cpuSeconds,
     ...counts,
     searched,
     coverage: reached,
     missed: findMissed(reached, length, options),
   };
+}
+
+function addCpuTime(totals: Record<string, number>, plan: Plan | null, seconds: number): void {
+  const { scenario = MODELS, workloads = [] } = plan ?? {};
+  totals[scenario] = (totals[scenario] ?? 0) + seconds;
+  for (const name of workloads) totals[name] = (totals[name] ?? 0) + seconds / workloads.length;
 }
 
 function budgetOf(shrink: CampaignShrink): ShrinkBudget {

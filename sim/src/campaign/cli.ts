@@ -211,7 +211,7 @@ function describe(result: CampaignResult): string {
     ...held.map(([name, count]) => `  ${name}: ${count}`),
     ...(unreached.length === 0 ? [] : ["Never held:", ...unreached.map((name) => `  ${name}`)]),
     "Work:",
-    describeWork(result.coverage),
+    describeWork(result.coverage, result.cpuSeconds),
     ...result.missed.map((name) => `MISSED: ${name}`),
   ].join("\n");
 }

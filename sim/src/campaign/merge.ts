@@ -8,17 +8,18 @@ import { findMissed, type JudgedOptions } from "./work.ts";
 export function mergeResults(results: readonly CampaignResult[], options: JudgedOptions): CampaignResult {
   const sum = (value: (part: CampaignResult) => number): number =>
     results.reduce((total, part) => total + value(part), 0);
-  const coverage = new Map(
-    results
-      .flatMap((part) => Object.keys(part.coverage))
-      .map((name) => [name, sum((part) => part.coverage[name] ?? 0)]),
-  );
+  const sumByName = (field: "coverage" | "cpuSeconds"): Readonly<Record<string, number>> => {
+    const names = results.flatMap((part) => Object.keys(part[field]));
+    return Object.fromEntries(names.map((name) => [name, sum((part) => part[field][name] ?? 0)]));
+  };
+  const coverage = sumByName("coverage");
   const simulatedSeconds = Math.round(sum((part) => part.simulatedSeconds) * 1000) / 1000;
   const runs = sum((part) => part.runs);
   return {
     runs,
     simulatedSeconds,
     wallSeconds: Math.max(...results.map(({ wallSeconds }) => wallSeconds)),
+    cpuSeconds: sumByName("cpuSeconds"),
     events: sum(({ events }) => events),
     operations: sum(({ operations }) => operations),
     violations: sum(({ violations }) => violations),
@@ -29,7 +30,7 @@ export function mergeResults(results: readonly CampaignResult[], options: Judged
       "not-linearizable": sum(({ searched }) => searched["not-linearizable"]),
       unknown: sum(({ searched }) => searched.unknown),
     },
-    coverage: Object.fromEntries(coverage),
-    missed: findMissed(Object.fromEntries(coverage), { runs, simulatedSeconds }, options),
+    coverage,
+    missed: findMissed(coverage, { runs, simulatedSeconds }, options),
   };
 }

@@ -5,6 +5,7 @@ import { COVERAGE_EVENTS, MODELS, MOMENT_PREFIX, nameWork, type Work, WORK } fro
 import { RARE_MOMENTS, STEPS } from "../world/facts/steps.ts";
 import { MOMENTS } from "./faults/aims.ts";
 import { SCENARIOS } from "./scenarios/index.ts";
+import { CALLS_UNDER_FAULTS_MIN } from "./scenarios/mix/load-quota.ts";
 import { WORKLOADS } from "./scenarios/workloads/index.ts";
 
 type Counts = Readonly<Record<string, number>>;
@@ -15,7 +16,6 @@ const PARTS = [MODELS, ...SCENARIO_NAMES, ...Object.keys(WORKLOADS)];
 const FREE_RUNS = 3;
 /** Less than half of the usual mean. The lists must do more, because they judge serializability. */
 const CALLS_PER_RUN_MIN = { lists: 80, others: 15 };
-const CALLS_UNDER_FAULTS_PER_RUN_MIN = 1;
 /** A campaign of this length must reach every condition: with scenarios, or of runs with models alone. */
 const LONG_CAMPAIGN = { runs: 2000, simulatedSeconds: 5000 };
 
@@ -32,13 +32,29 @@ function findPartsRun(counts: Counts): readonly string[] {
   return PARTS.filter((part) => read(counts, "runs", part) > 0);
 }
 
-/** Returns a table with a line for each scenario and workload that has run. */
-export function describeWork(counts: Counts): string {
-  const rows = findPartsRun(counts).map((part) => [
-    `  ${part}`,
-    ...WORK.map((work) => read(counts, work, part) || "-"),
-  ]);
-  return showTable([["", ...WORK], ...rows], ["l", ...WORK.map(() => "r" as const)]);
+/** Returns a table with a line for each scenario and workload that has run, and one for all workloads together. */
+export function describeWork(counts: Counts, cpuSeconds: Counts): string {
+  const parts = findPartsRun(counts);
+  const workloads = parts.filter((part) => Object.hasOwn(WORKLOADS, part));
+  const describe = (name: string, summed: readonly string[]): readonly (string | number)[] => {
+    const sum = (valueOf: (part: string) => number): number => summed.reduce((all, part) => all + valueOf(part), 0);
+    const seconds = sum((part) => cpuSeconds[part] ?? 0);
+    const calls = sum((part) => read(counts, "calls under faults", part));
+    // A run may have several workloads, so their runs do not add up.
+    const work = WORK.map((each) =>
+      each === "runs" && summed.length > 1 ? 0 : sum((part) => read(counts, each, part)),
+    );
+    return [
+      `  ${name}`,
+      ...work.map((count) => count || "-"),
+      seconds.toFixed(1),
+      calls > 0 ? (calls / seconds).toFixed(1) : "-",
+    ];
+  };
+  const columns = [...WORK, "CPU s", "under faults per CPU s"];
+  const rows = parts.map((part) => describe(part, [part]));
+  if (workloads.length > 1) rows.push(describe("all workloads", workloads));
+  return showTable([["", ...columns], ...rows], ["l", ...columns.map(() => "r" as const)]);
 }
 
 /** Returns the rare conditions that the scenarios and workloads which have run can reach, but never have. */
@@ -73,7 +89,7 @@ function findShortfalls(counts: Counts, part: string): readonly string[] {
     ? { faults: 1 }
     : {
         calls: CALLS_PER_RUN_MIN[part === "lists" ? part : "others"],
-        "calls under faults": CALLS_UNDER_FAULTS_PER_RUN_MIN,
+        "calls under faults": CALLS_UNDER_FAULTS_MIN,
       };
   return WORK.flatMap((work) => {
     const [count, floor] = [read(counts, work, part), floors[work] ?? 0];

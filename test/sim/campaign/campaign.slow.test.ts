@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runCampaign, COVERAGE_EVENTS } from "@quorate/sim";
-import { findMissed, findUnreached } from "../../../sim/src/campaign/work.ts";
+import { describeWork, findMissed, findUnreached } from "../../../sim/src/campaign/work.ts";
 
 test("a campaign counts its runs, takes some of them twice, and tells what they covered", async () => {
   const seen: number[] = [];
@@ -27,6 +27,7 @@ test("a campaign counts its runs, takes some of them twice, and tells what they 
   assert.ok(result.events > 1000 && result.operations > 0);
   assert.ok(COVERAGE_EVENTS.every((name) => name in result.coverage));
   assert.equal(result.coverage["work: runs of models"], 3);
+  assert.deepEqual(Object.keys(result.cpuSeconds), ["models"]);
   assert.ok(result.coverage["work: calls of models"] > result.coverage["work: calls under faults of models"]);
 });
 
@@ -44,6 +45,25 @@ test("a campaign fails for a workload with too few successful calls, and for a s
   assert.match(missed("standby", { calls: 2000 }), /^standby has had 0 faults in 10 runs/u);
   assert.equal(missed("bank", { runs: 1, calls: 1 }), "", "faults may stop nearly all calls of one run");
   assert.match(missed("bank", { runs: 1 }), /^bank has had 0 calls in/u);
+});
+
+test("a campaign fails if one workload does next to nothing under faults, however much the others do", () => {
+  const busy = workOf("lists", { calls: 20_000, "calls under faults": 19_000 });
+  const missedWith = (calls) =>
+    findMissed({ ...busy, ...workOf("bank", { calls: 2000, "calls under faults": calls }) }, SHORT, FREE);
+  assert.deepEqual(missedWith(20), ["bank has had 20 calls under faults in 10 runs, but needs 35"]);
+  assert.deepEqual(missedWith(35), []);
+});
+
+test("the table of a campaign has the calls under faults per CPU second of each workload, and of all", () => {
+  const counts = {
+    ...workOf("lists", { calls: 500, "calls under faults": 400 }),
+    ...workOf("bank", { calls: 90, "calls under faults": 50 }),
+    ...workOf("models", { calls: 9000, "calls under faults": 8000 }),
+  };
+  const table = describeWork(counts, { lists: 4, bank: 5, models: 10 });
+  assert.match(table, /lists +10 +- +500 +400 +4\.0 +100\.0$/mu);
+  assert.match(table, /all workloads +- +- +590 +450 +9\.0 +50\.0$/mu);
 });
 
 test("only a long campaign fails for a condition that never held, unless its runs were restricted", () => {

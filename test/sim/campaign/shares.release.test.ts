@@ -24,7 +24,9 @@ test("processes that share the seeds of a campaign end with the result of one pr
   assert.equal(alone.status, 0);
   assert.equal(shared.status, 0);
   assert.equal(shared.result.runs, 3);
-  assert.deepEqual({ ...shared.result, wallSeconds: 0 }, { ...alone.result, wallSeconds: 0 });
+  const untimed = { wallSeconds: 0, cpuSeconds: {} };
+  assert.deepEqual({ ...shared.result, ...untimed }, { ...alone.result, ...untimed });
+  assert.deepEqual(Object.keys(shared.result.cpuSeconds), ["models"]);
 });
 
 test("what one of them finds is told, saved and counted", async () => {

@@ -9,8 +9,8 @@ export const DENSE_KEY = "dense";
 
 const CLIENTS = 3;
 const WORKERS_PER_WORKLOAD = 4;
-/** A worker ends after so many steps. Only the lists judge serializability, so they take more. */
-const STEPS = { lists: 100, others: 10 };
+/** The workloads share so many steps, which is enough to judge their mean time. */
+const STEPS = 40;
 /** No step begins later than this, and with the default limits none may last longer. Between sites, each time grows by some round trips. */
 const BEGIN = { ms: 1_500, roundTrips: 10 };
 const STEP = { ms: 2_000, roundTrips: 40 };
@@ -30,12 +30,12 @@ export async function runDensePhase(
   const clients = Array.from({ length: CLIENTS }, () => cluster.connect());
   const endMs = run.world.nowMs + BEGIN.ms + BEGIN.roundTrips * rttMs;
   const msMax = STEP.ms + STEP.roundTrips * rttMs;
+  const stepsPerWorker = Math.ceil(STEPS / WORKERS_PER_WORKLOAD / all.length);
   const work = async ([name, step]: NamedStep, worker: number, timed: Timed): Promise<void> => {
     const random = run.random(`dense ${name} ${worker}`);
     const call = async (): Promise<void> =>
       run.countCall(name, await step(clients[worker % CLIENTS]!, random, PATIENT));
-    for (let left = name === "lists" ? STEPS.lists : STEPS.others; left > 0 && run.world.nowMs < endMs; left--)
-      await timed(`a step of ${name}`, call);
+    for (let left = stepsPerWorker; left > 0 && run.world.nowMs < endMs; left--) await timed(`a step of ${name}`, call);
   };
   cluster.observe(checker);
   await checker.run(

@@ -7,6 +7,7 @@ import { slowDisksOf } from "../../faults/disk.ts";
 import { scheduleOf } from "../../faults/schedule.ts";
 import { configOf } from "../faults/swarm.ts";
 import { findScenario, SCENARIOS } from "./index.ts";
+import { FAULT_SECONDS } from "./mix/load-quota.ts";
 import { Random } from "../../world/facts/random.ts";
 import type { FaultWishes } from "./scenario.ts";
 import { WORKLOADS } from "./workloads/index.ts";
@@ -20,8 +21,6 @@ const SCENARIO_EVERY = 3;
  */
 const RARE_SCENARIOS: Readonly<Record<string, number>> = { health: 13, links: 28, embedded: 43, overload: 58 };
 const RARE_EVERY = 60;
-/** No scenario has faults for longer. */
-const FAULT_SECONDS = 10;
 /** These kinds act only on messages that nodes pass as objects. */
 const OBJECT_KINDS: ReadonlySet<FaultKind> = new Set([
   ...(["duplicate", "old-frames", "leader-outrun"] as const),

@@ -138,7 +138,7 @@ async function losePrimary(
 ): Promise<readonly Promise<unknown>[]> {
   const { world, cluster, east } = sites;
   const random = run.random("loss");
-  const load = new Load(run, cluster, [transfers.namedStep], 1_000);
+  const load = new Load(run, cluster, [transfers.namedStep], { ms: 1_000 });
   // The functions that move ranges read `endMs` once, so they end by themselves.
   const healthyMs = 300 + random.below(1_200);
   const moves = { ghost, targets: transfers.targets, endMs: world.nowMs + healthyMs + 700, round: 1 };

@@ -20,11 +20,13 @@ import { attempt, type NamedStep, type Target, type Workload } from "../workload
 import { ColdGroups } from "./cold-groups.ts";
 import { GroupGhost } from "./group-ghost.ts";
 import { Handovers } from "./handovers.ts";
-import { Load } from "./load.ts";
+import { LoadQuota } from "./load-quota.ts";
+import { type Crowd, Load } from "./load.ts";
 import { createMoveTarget, driveMoves, operate } from "./movers.ts";
 
 /** The seed picks one, unless a workload needs longer. A short run finds more per second of CPU time. */
 const LOADS_MS = [800, 800, 800, 800, 1_200, 1_200, 2_500];
+const DEFAULT_CROWD_SIZE = 9;
 const KEYS_FREE: PromisedTime = {
   ms: 10_000,
   promise: "the keys of a dead commit are free within about 2 s (guide/transactions.md)",
@@ -45,6 +47,7 @@ export class Mix {
   /** For how long the workloads want to run under faults. */
   readonly loadMs: number;
   readonly ghost: GroupGhost;
+  readonly quota: LoadQuota;
   workloads: readonly Workload[] = [];
   /** Null until `attach`. */
   handovers: Handovers | null = null;
@@ -68,6 +71,7 @@ export class Mix {
     this.machines = kinds.flatMap(({ machines }) => machines) as MachineDefinition<Shape>[];
     this.loadMs = Math.max(random.pick(LOADS_MS), ...kinds.map(({ loadMs = 0 }) => loadMs));
     this.ghost = new GroupGhost(run);
+    this.quota = new LoadQuota(run);
   }
 
   /** The faults that the workloads define. */
@@ -100,6 +104,7 @@ export class Mix {
     const run = this.#run;
     this.#cluster = cluster;
     cluster.observe(this.ghost);
+    cluster.observe(this.quota);
     this.handovers = new Handovers(run, cluster);
     this.#coldGroups = new ColdGroups(run, cluster);
     if (this.mover === "planner")
@@ -120,11 +125,15 @@ export class Mix {
 
   /** Runs the workloads and moves their keys for `ms`, and then waits for the last operations. */
   async load(ms: number = this.loadMs): Promise<void> {
+    if (this.workloads.length > 0) await this.quota.spendOn(() => this.#runLoad(ms));
+  }
+
+  async #runLoad(ms: number): Promise<void> {
     const [run, cluster] = [this.#run, this.#cluster!];
-    if (this.workloads.length === 0) return;
     const endMs = (this.#loadEndMs = run.world.nowMs + ms);
     const steps = this.#steps.filter((_, index) => this.workloads[index]!.worksAlone !== true);
-    const load = (this.#load = steps.length === 0 ? null : new Load(run, cluster, steps, ms, this.#rttMs));
+    const options = { ms, rttMs: this.#rttMs, crowd: this.#createCrowd(steps) };
+    const load = (this.#load = steps.length === 0 ? null : new Load(run, cluster, steps, options));
     const moves = { ghost: this.ghost, targets: this.targets, endMs, round: ++this.#loadCount };
     await Promise.all([
       this.mover === "operator" && operate(run, cluster, moves),
@@ -177,6 +186,14 @@ export class Mix {
 
   get #steps(): readonly NamedStep[] {
     return this.workloads.map((workload, index) => [this.#run.plan.workloads[index]!, workload.step.bind(workload)]);
+  }
+
+  #createCrowd(steps: readonly NamedStep[]): Crowd {
+    const sizeOf = ([name]: NamedStep): number => WORKLOADS[name]!.crowdSize ?? DEFAULT_CROWD_SIZE;
+    return {
+      steps: steps.flatMap((step) => Array.from({ length: sizeOf(step) }, () => step)),
+      mayCall: () => this.quota.allowsCrowd,
+    };
   }
 
   async #prepareWorkloads(): Promise<void> {

@@ -3,6 +3,7 @@ import { STEPS_BY_PROTOCOL } from "../../../world/facts/steps.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import { COLD_EVENTS } from "../mix/cold-groups.ts";
 import { GroupGhost } from "../mix/group-ghost.ts";
+import { FAULT_SECONDS } from "../mix/load-quota.ts";
 import { Mix, MIX_STEPS } from "../mix/mix.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { Lists } from "../workloads/lists.ts";
@@ -29,7 +30,10 @@ const STAGED_COPIES = [
   "silent node",
 ] as const;
 
-/** Workloads run in one site while ranges move, and backups are saved. These are then restored. */
+/**
+ * Workloads run in one site while ranges move, in rounds of faults and healing. Backups are saved, and restored after the
+ * final checks.
+ */
 export const oneSite: Scenario = {
   name: "one-site",
   steps: [...MIX_STEPS, ...STEPS_BY_PROTOCOL.backups],
@@ -75,8 +79,12 @@ class OneSiteRun {
     const [run, mix] = [this.#run, this.#mix];
     const cluster = await this.#cluster.start();
     await mix.prepare();
-    await this.#runLoad();
+    await this.#runFirstRound();
     await mix.settle();
+    for (let ms = 2 * mix.loadMs; ms <= FAULT_SECONDS * 1000 && mix.quota.allowsRound; ms += mix.loadMs) {
+      await this.#runRound();
+      await mix.settle();
+    }
     const lists = mix.workloads.find((workload) => workload instanceof Lists);
     if (lists !== undefined) await this.#stageRareOrder(lists);
     await mix.verify();
@@ -92,7 +100,14 @@ class OneSiteRun {
     for (const [index, each] of this.#saved.entries()) await this.#verifyCopy(`copy${index}`, each);
   }
 
-  async #runLoad(): Promise<void> {
+  async #runRound(): Promise<void> {
+    const mix = this.#mix;
+    const faults = { ms: mix.loadMs, clusters: [this.#cluster], workload: mix.strikes };
+    await Promise.all([mix.load(), this.#run.disturb(faults)]);
+  }
+
+  /** This round also makes the copies. */
+  async #runFirstRound(): Promise<void> {
     const [run, mix, cluster] = [this.#run, this.#mix, this.#cluster];
     const random = run.random("load");
     const momentCount = this.#copies === "disks" ? 1 : this.#copies === "cut logs" ? 3 : 0;
@@ -111,8 +126,7 @@ class OneSiteRun {
       );
     };
     await Promise.all([
-      mix.load(),
-      run.disturb({ ms: mix.loadMs, clusters: [cluster], workload: mix.strikes }),
+      this.#runRound(),
       this.#copies === "backup" && backUp(),
       this.#copies === "partial backup" && backUpPartly(),
     ]);

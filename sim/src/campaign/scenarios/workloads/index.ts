@@ -31,13 +31,14 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
     events: ["atomic committed", "transact committed", "unknown outcome", "scan completed", "watch resumed"],
     create: (run, cluster) => new Lists(run, cluster),
   },
-  bank: { machines: [accounts], steps, events: ["otherwise committed"], create: createBank },
-  seats: { machines: [], steps, events: [], create: createSeats },
+  bank: { machines: [accounts], steps, crowdSize: 3, events: ["otherwise committed"], create: createBank },
+  seats: { machines: [], steps, crowdSize: 2, events: [], create: createSeats },
   tickets: {
     machines: [],
     steps: [...steps, "claim"],
     // The stored refusals of one client's crowd would exceed a tiny limit by themselves, and so cause each other.
     keeps: ["session.unreleasedBytesMax"],
+    crowdSize: 1,
     events: ["turns taken"],
     create: createTickets,
   },
@@ -60,6 +61,8 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
     steps: ["upload"],
     // Each tiny piece takes a round trip, so its values would take minutes to move.
     keeps: ["moves.pieceBytesMax", "snapshot.chunkBytes"],
+    // Its step is only a read: the moves do its work.
+    crowdSize: 0,
     events: [],
     create: createBallast,
   },

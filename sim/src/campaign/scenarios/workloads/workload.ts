@@ -53,6 +53,8 @@ export interface WorkloadKind extends FaultWishes {
   readonly options?: NodeOptions;
   /** For how long it must run under faults, at least. */
   readonly loadMs?: number;
+  /** How many callers of a crowd take its steps. If the steps conflict, further callers only cause retries. */
+  readonly crowdSize?: number;
   /** @param connect - starts a client that ends with the workload. */
   create(run: ScenarioRun, cluster: VirtualCluster, connect: VirtualCluster["connect"]): Workload;
 }
