@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage, AsyncResource, createHook } from "node:async_hooks";
 import { channel } from "node:diagnostics_channel";
+import { EventEmitter } from "node:events";
 import http from "node:http";
+import { hostname } from "node:os";
 import { test } from "node:test";
 import { promiseHooks } from "node:v8";
 import { simulate } from "quorate/sim";
@@ -11,10 +13,11 @@ import { writeProject } from "./modules/project.ts";
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
 const orders = channel("orders of the test");
 const { stdout } = process;
+const fake = new EventEmitter();
 
-/** Registers `hear` in each way that Node has for a whole process. */
+/** Registers `hear` with each thing that outlasts a life. */
 function listenEverywhere(hear) {
-  for (const emitter of [process, process.stdin, process.stdout, process.stderr, stdout, http.globalAgent])
+  for (const emitter of [process, process.stdin, process.stdout, process.stderr, stdout, http.globalAgent, fake])
     emitter.on("probe", hear).prependOnceListener("probe", hear);
   orders.subscribe(hear);
   orders.bindStore(new AsyncLocalStorage(), hear);
@@ -25,7 +28,8 @@ function listenEverywhere(hear) {
 }
 
 function emitEverywhere() {
-  for (const emitter of [process, process.stdout, process.stderr, stdout, http.globalAgent]) emitter.emit("probe");
+  for (const emitter of [process, process.stdout, process.stderr, stdout, http.globalAgent, fake])
+    emitter.emit("probe");
   orders.runStores("an order", () => undefined);
   performance.mark("probe");
   new AsyncResource("probe").emitDestroy();
@@ -66,6 +70,21 @@ test("a process hears its own events, channels and marks, and not those of anoth
   };
   await simulate({ ...CALM, processes: { a: main, b: main } });
   assert.deepEqual(heard, { a: ["a", "a", "a"], b: ["b", "b", "b"] });
+});
+
+test("a listener on a fake of the test runs in its own process, and only its latest life hears an event", async () => {
+  const heard = [];
+  let lives;
+  const web = async ({ sleep }) => {
+    const life = ++lives;
+    fake.on("order", () => heard.push([hostname(), life]));
+    await sleep(10);
+    if (life === 1) process.exit(1);
+  };
+  const begin = () => void ([lives, heard.length] = [0, 0]);
+  const client = async (_q, { sleep }) => void fake.emit("order", await sleep(2_000));
+  await simulate({ ...CALM, seconds: 3, begin, processes: { web }, clients: [client] });
+  assert.deepEqual(heard, [["web", 2]]);
 });
 
 test("what an entry registers or replaces does not keep its modules in memory", async (t) => {

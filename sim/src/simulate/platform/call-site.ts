@@ -14,8 +14,8 @@ export interface CallSite {
   readonly isIndirect: boolean;
   /** Whether a module loader, a test runner, Node's performance timeline or the transport of a logger stands between them. */
   readonly isTooling: boolean;
-  /** Whether the innermost caller, apart from Node and Quorate, is a module that a simulated process has loaded. */
-  readonly isOfModule: boolean;
+  /** The innermost caller, apart from Node and Quorate: a module that a simulated process has loaded, the test, or else a library. */
+  readonly caller: "module" | "test" | "library";
 }
 
 const FRAMES_MAX = 16;
@@ -82,11 +82,16 @@ function findWithin(framesMax: number, callee: PlatformFunction): CallSite {
       path: lines.join(),
       isIndirect: !isUsersFrame(frames[0] ?? ""),
       isTooling: isCalledByTooling(rawFrames),
-      isOfModule: isCompiledFrame(rawFrames.find(isForeignFrame) ?? ""),
+      caller: classify(rawFrames.find(isForeignFrame) ?? ""),
     };
     sites.set(key, site);
   }
   return site;
+}
+
+function classify(frame: string): CallSite["caller"] {
+  if (isCompiledFrame(frame)) return "module";
+  return isUsersFrame(frame) ? "test" : "library";
 }
 
 /** A compiler that a process has loaded as its own module belongs to that process, and not to the test's tooling. */

@@ -129,7 +129,7 @@ function writeToDescriptor({ context, values, proceed }: PatchedCall, writeSync:
  */
 function whileAlive(callback: Method): Method {
   const life: VirtualPlatform | undefined = contexts.getStore()?.process;
-  if (life?.identity?.handlers === undefined || !findCallSite().isOfModule) return callback;
+  if (life?.identity?.handlers === undefined || findCallSite().caller !== "module") return callback;
   return (...results) => (life.isAlive() ? callback(...results) : undefined);
 }
 

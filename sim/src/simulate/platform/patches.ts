@@ -54,7 +54,9 @@ export function divertProperty(target: object, name: string, findHolder: () => o
       const holder = choose();
       return Reflect.get(holder, name, holder === shared ? this : holder);
     },
-    set: (value: unknown) => void Reflect.set(choose(), name, value),
+    set(value: unknown) {
+      Reflect.set(choose(), name, value);
+    },
   });
   return () => void Object.defineProperty(target, name, Object.getOwnPropertyDescriptor(shared, name)!);
 }

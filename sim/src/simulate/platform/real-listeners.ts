@@ -1,50 +1,73 @@
 /**
- * Ends with its life each listener on an object that outlasts it: `process` and its streams, the global agents, and a real
- * thread, child process or socket of the test. The listener runs within its life, and not in the async context of the emitter.
+ * Ends with its life each listener on an emitter that outlasts it. The listener also runs within its life, and not in the
+ * async context of whoever emits the event. There are three kinds of such emitters:
+ * - Those that each real process has once, such as `process` and its streams. A life hears no events of another life there.
+ * - A real thread, child process or socket of the test.
+ * - Any emitter that the life has not created, such as a fake of the test. Here, a listener stays if a library of the test
+ *   has added it, because a shared logger needs its own listeners for its next user.
  */
 import { ChildProcess } from "node:child_process";
 import cluster from "node:cluster";
-import type { EventEmitter } from "node:events";
+import { EventEmitter } from "node:events";
 import http from "node:http";
 import https from "node:https";
 import net from "node:net";
 import { Worker } from "node:worker_threads";
-import { findDistantCallSite } from "./call-site.ts";
-import { atEndOfLife, contexts, findProcess } from "./context.ts";
+import { findCallSite, findDistantCallSite } from "./call-site.ts";
+import { atEndOfLife, contexts, findProcess, type VirtualPlatform } from "./context.ts";
 import type { Method, Patch, PatchedCall } from "./patches.ts";
 import { realProcess } from "./real-process.ts";
 import { isReal } from "./sockets/net.ts";
 
 const names = ["on", "addListener", "prependListener"];
 
+const creators = new WeakMap<object, VirtualPlatform | undefined>();
+
 export function listListenerPatches(): Patch[] {
-  const singletons = [
-    realProcess,
+  const { stdout, stderr } = process;
+  const singletons = new Set<unknown>([
     process,
-    process.stdout,
-    process.stderr,
+    realProcess,
+    stdout,
+    stderr,
     cluster,
     http.globalAgent,
     https.globalAgent,
-  ];
+  ]);
+  const handle = (call: PatchedCall): unknown => {
+    const { context, self, values, proceed } = call;
+    if (context.process === undefined || typeof values[1] !== "function") return proceed();
+    const isSingleton = singletons.has(self);
+    if (isSingleton || isOfRealWorld(self))
+      return findDistantCallSite().isTooling ? proceed() : bind(call, isSingleton);
+    const isOwn = creators.get(self as object) === context.process;
+    return isOwn || findCallSite().caller === "library" ? proceed() : bind(call, false);
+  };
   return [
-    ...[...new Set(singletons)].map((target): Patch => ({ target, names, handle: (call) => addListener(call, true) })),
-    { target: Worker.prototype, names, handle: addListener },
-    { target: ChildProcess.prototype, names, handle: addListener },
-    { target: net.Socket.prototype, names, handle: (call) => (isReal(call.self) ? addListener(call) : call.proceed()) },
+    // Jest's copy of `process` has copies of these methods.
+    { target: process === realProcess ? undefined : process, names, handle },
+    { target: EventEmitter.prototype, names, handle },
+    { target: EventEmitter, names: ["init"], handle: noteCreator },
   ];
 }
 
-/** @param isPerProcess - whether each real process has such an emitter, so that the events of another life are not for this one. */
-function addListener({ context, self, values, proceed }: PatchedCall, isPerProcess: boolean = false): unknown {
-  const { process: life } = context;
-  const [event, listener] = values as [string, Method & { readonly listener?: Method }];
-  if (life === undefined || typeof listener !== "function" || findDistantCallSite().isTooling) return proceed();
+function noteCreator({ context, self, proceed }: PatchedCall): unknown {
+  creators.set(self as object, context.process);
+  return proceed();
+}
+
+function isOfRealWorld(emitter: unknown): boolean {
+  return emitter instanceof net.Socket ? isReal(emitter) : emitter instanceof Worker || emitter instanceof ChildProcess;
+}
+
+function bind({ context, self, values, proceed }: PatchedCall, isSingleton: boolean): unknown {
+  const life = context.process!;
   const emitter = self as EventEmitter;
+  const [event, listener] = values as [string, Method & { readonly listener?: Method }];
   // The wrapper of `once` has this property, by which `off` finds it.
   const isOnce = listener.listener !== undefined;
   const bound = (...given: unknown[]): unknown => {
-    if (!life.isAlive() || (isPerProcess && (findProcess() ?? life) !== life)) return undefined;
+    if (!life.isAlive() || (isSingleton && (findProcess() ?? life) !== life)) return undefined;
     if (isOnce) emitter.off(event, bound);
     return contexts.run(context, () => listener.apply(self, given));
   };

@@ -67,7 +67,7 @@ function subscribe({ context, self, values: [given], proceed }: PatchedCall): un
   const own = wrappers.get(context.process!) ?? new WeakMap<Method, Method>();
   const wrapper = own.get(subscriber) ?? ((...message) => (hears(context) ? subscriber(...message) : undefined));
   wrappers.set(context.process!, own.set(subscriber, wrapper));
-  atEndOfLife(context, () => void (self as Channel).unsubscribe(wrapper));
+  atEndOfLife(context, () => (self as Channel).unsubscribe(wrapper));
   return proceed([wrapper]);
 }
 

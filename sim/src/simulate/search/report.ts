@@ -12,6 +12,7 @@ import { COUNTED, COUNTED_IF_USED, COUNTED_OF_HOSTS, showEvent, type StoryEvent 
 import { findClues } from "../story/clues.ts";
 import { describeOtherReply } from "../story/statements/exchange.ts";
 import { tellBriefly } from "../story/tell-briefly.ts";
+import { tellOutput } from "../story/tell-output.ts";
 import { UNKNOWN_LINE } from "../platform/context.ts";
 
 /** `writeFailure` takes it. */
@@ -41,7 +42,7 @@ export async function describeFailure(
   const lines = [
     `${invariant} in seed ${replay.seed}: ${witness}`,
     ...tellBriefly(story.events, clues.ids).map((line) => `  ${line}`),
-    ...story.output.tell(story.events, clues.ids),
+    ...tellOutput(story.output, story.events, clues.ids),
   ];
   if (outcome.story.counts.has(COUNTED_IF_USED.requestsLeftOut))
     lines.push("Shrinking has left out the other requests of the clients, which have failed with ECONNRESET.");

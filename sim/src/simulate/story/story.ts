@@ -2,9 +2,9 @@
 import type { Ledger } from "../../faults/ledger.ts";
 import { showTimeSpan } from "../../world/facts/show-time-span.ts";
 import type { VirtualWorld } from "../../world/virtual-world.ts";
+import { PrintedLines } from "../platform/printed-lines.ts";
 import { CallTally } from "./call-tally.ts";
 import { type Clues, NO_CLUES } from "./clues.ts";
-import { Output } from "./output.ts";
 import { showResult } from "./show-value.ts";
 import type { Exchange } from "./statements/exchange.ts";
 import type { TrafficObserver } from "./traffic.ts";
@@ -102,7 +102,7 @@ export class Story {
   /** The statements that have reached a database, in their order. */
   readonly exchanges: Exchange[] = [];
   /** It is apart from the events, because a repeated run may print other lines, such as its memory use. */
-  readonly output: Output = new Output();
+  readonly output: PrintedLines = new PrintedLines();
   /** Learns of each event, and again of a call when it ends. */
   onEvent: (event: StoryEvent) => void = () => undefined;
   /** Set only while a trace is recorded, because describing each message would slow down the search. */

@@ -1,10 +1,7 @@
-/** What the processes of one run have printed, and the few lines of it that a report shows. */
+/** The last lines that each process of a run has printed. */
 import { stripVTControlCharacters } from "node:util";
-import type { OutputFd } from "../platform/output.ts";
-import { withSourcePlaces } from "../platform/source-maps.ts";
-import { findMention } from "./clues.ts";
-import type { StoryEvent } from "./story.ts";
-import { fromBothEnds, takeTurns } from "./tell-briefly.ts";
+import type { OutputFd } from "./output.ts";
+import { withSourcePlaces } from "./source-maps.ts";
 
 /** Each process keeps at least this many of its last lines, and at most twice as many. */
 const KEPT_LINES = 500;
@@ -12,16 +9,18 @@ const KEPT_LINES = 500;
 const [HEAD_BYTES, TAIL_BYTES] = [200, 100];
 const ELLIPSIS = Buffer.from(" … ");
 const NEWLINE = 10;
-const SHOWN_LINES = 16;
-const STACK_FRAME = /^\s+at /u;
 
-interface Line {
+export interface PrintedLine {
   /** Counts the lines of all processes. */
   readonly number: number;
   readonly atMs: number;
   readonly who: string;
   readonly fd: OutputFd;
-  /** It grows until the line ends. */
+  readonly text: string;
+}
+
+interface Line extends Omit<PrintedLine, "text"> {
+  /** It grows until the line ends. Only a report decodes it. */
   bytes: Uint8Array;
 }
 
@@ -31,11 +30,16 @@ interface Printer {
   readonly open: Map<OutputFd, Line>;
 }
 
-export class Output {
+export class PrintedLines {
   /** Learns of each complete line. Set only while a trace is recorded. */
   onLine: ((who: string, text: string) => void) | null = null;
   readonly #printers = new Map<string, Printer>();
   #count = 0;
+
+  /** Includes the lines that are no longer kept. */
+  get count(): number {
+    return this.#count;
+  }
 
   add(who: string, fd: OutputFd, bytes: Uint8Array, atMs: number): void {
     if (!this.#printers.has(who)) this.#printers.set(who, { lines: [], open: new Map() });
@@ -60,23 +64,9 @@ export class Output {
     this.#printers.get(who)?.open.clear();
   }
 
-  /**
-   * Returns the section of a report. The processes take turns, and so do their lines with an id of the violation, their
-   * last errors, their last lines, and those before their faults.
-   */
-  tell(events: readonly StoryEvent[], ids: readonly string[]): string[] {
-    const ranked = [...this.#printers].map(([who, { lines }]) => {
-      const faults = events.filter((event) => event.kind === "fault" && event.who === who);
-      return rank(lines, faults, ids);
-    });
-    const shown = takeTurns(ranked)
-      .slice(0, SHOWN_LINES)
-      .sort((one, other) => one.number - other.number);
-    if (shown.length === 0) return [];
-    return [
-      `Output of the processes${shown.length === this.#count ? "" : ` (${shown.length} of ${this.#count} lines)`}:`,
-      ...shown.map((line) => `  ${(line.atMs / 1000).toFixed(3)} s: ${line.who} | ${textOf(line)}`),
-    ];
+  listByProcess(): Map<string, PrintedLine[]> {
+    const decode = (line: Line): PrintedLine => ({ ...line, text: textOf(line) });
+    return new Map([...this.#printers].map(([who, { lines }]) => [who, lines.map(decode)]));
   }
 }
 
@@ -88,21 +78,4 @@ function shorten(bytes: Uint8Array): Uint8Array {
 
 function textOf({ bytes }: Line): string {
   return withSourcePlaces(stripVTControlCharacters(Buffer.from(bytes).toString())).trimEnd();
-}
-
-/** Returns the lines of one process that are worth showing, the best first. */
-function rank(all: readonly Line[], faults: readonly StoryEvent[], ids: readonly string[]): Line[] {
-  const texts = all.map(textOf);
-  // Only the first frame of a stack counts, and only the last of equal lines.
-  const isNoise = (text: string, index: number): boolean =>
-    text === "" ||
-    texts.lastIndexOf(text) !== index ||
-    (STACK_FRAME.test(text) && STACK_FRAME.test(texts[index - 1] ?? ""));
-  const lines = all.filter((_line, index) => !isNoise(texts[index]!, index));
-  return takeTurns([
-    takeTurns(ids.map((id) => fromBothEnds(lines.filter((line) => findMention(textOf(line), id) >= 0)))),
-    lines.filter(({ fd }) => fd === 2).toReversed(),
-    lines.toReversed(),
-    faults.toReversed().flatMap((fault) => lines.findLast(({ atMs }) => atMs <= fault.atMs) ?? []),
-  ]);
 }
