@@ -51,3 +51,12 @@ const error = await simulate(failing).catch((thrown) => thrown);
 assert.ok(error instanceof SimulationError);
 const [saved] = writeFailure("failures", error.failure);
 await assert.rejects(simulate({ ...failing, replay: readRepro(saved) }), { message: error.message });
+
+function clock() {
+  process.stdout.on("probe", () => undefined);
+  console.log("hour", new Date(0).getHours(), Temporal.Now.instant().epochMilliseconds - Date.now());
+}
+const east = { main: clock, env: { TZ: "Asia/Tokyo" } };
+const { text } = await runAlone(async () => undefined, { processes: { east }, invariants: [async () => "wrong"] });
+assert.match(text, /east \| hour 9 0$/u);
+assert.equal(process.stdout.listenerCount("probe"), 0);

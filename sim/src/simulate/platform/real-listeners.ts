@@ -44,8 +44,8 @@ export function listListenerPatches(): Patch[] {
     return isOwn || findCallSite().caller === "library" ? proceed() : bind(call, false);
   };
   return [
-    // Jest's copy of `process` has copies of these methods.
-    { target: process === realProcess ? undefined : process, names, handle },
+    // These have methods of their own: the fence for leftovers, or the copies of Jest.
+    ...[...new Set([process, realProcess])].map((target) => ({ target, names, handle })),
     { target: EventEmitter.prototype, names, handle },
     { target: EventEmitter, names: ["init"], handle: noteCreator },
   ];
