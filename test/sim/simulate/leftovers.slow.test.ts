@@ -16,6 +16,7 @@ import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { findFailure } from "quorate/sim";
 import { collectGarbage } from "../../collect-garbage.ts";
+import { limitMs } from "../../real-time.ts";
 import { writeProject } from "./modules/project.ts";
 
 const ONE_RUN = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
@@ -87,6 +88,20 @@ for (const moment of ["between runs", "during a later run"])
     assert.equal(fs.readFileSync(kept, "utf8"), "data");
     assert.ok(!fs.existsSync(leak));
   });
+
+test("the sockets of the test work after a process has thrown in a tick", async (t) => {
+  const { failure } = await findFailure({
+    ...ONE_RUN,
+    processes: { web: () => process.nextTick(assert.fail, "stray") },
+  });
+  assert.match(failure?.witness, /uncaught exception.*stray/u);
+  const server = net.createServer((socket) => socket.pipe(socket));
+  t.after(() => server.close());
+  await once(server.listen(0, HOST), "listening");
+  const socket = net.connect(server.address().port, HOST).end("echo");
+  t.after(() => socket.destroy());
+  assert.equal(String(await once(socket, "data", { signal: AbortSignal.timeout(limitMs(20_000)) })), "echo");
+});
 
 test("an entry that awaits an addon never resumes", (t) => {
   const addon = createRequire(import.meta.url).resolve("oxc-parser");

@@ -1,7 +1,7 @@
 /** Gives uncaught errors to the handlers of their process, or else fails the run. The test runner never sees them. */
 import { describeError } from "../../world/run-result.ts";
-import { withoutOwnFrames } from "./call-site.ts";
-import { outsideOfRun, type VirtualPlatform } from "./context.ts";
+import { isCalledFrom, withoutOwnFrames } from "./call-site.ts";
+import { contexts, outsideOfRun, type VirtualPlatform } from "./context.ts";
 import type { Patch } from "./patches.ts";
 import { realProcess, realTimers } from "./real-process.ts";
 
@@ -54,6 +54,8 @@ export const strayErrorPatch: Patch = {
       process.fail(`${what} would end the process: ${text}`);
     // Node sets an immediate to run the remaining ticks, but here it would get a virtual one.
     outsideOfRun(() => realTimers.setImmediate(() => undefined));
+    // After an exception in a tick, Node keeps the tick's context for the event loop. The test's own sockets would get it.
+    if (isCalledFrom("node:internal/process/execution")) contexts.enterWith(undefined);
     return true;
   },
 };
