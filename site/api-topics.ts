@@ -132,7 +132,15 @@ export const TOPICS: readonly Topic[] = [
     title: "The simulator",
     entryPoint: "quorate/sim",
     guide: "guide/simulate.md",
-    names: ["simulate", "findFailure", "SimulationOptions", "ProcessOptions", "ClientTools", "LoadTools"],
+    names: [
+      "simulate",
+      "findFailure",
+      "SimulationOptions",
+      "ProcessOptions",
+      "ClientTools",
+      "LoadTools",
+      "SimulationError",
+    ],
   },
   {
     page: "suite",
