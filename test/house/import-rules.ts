@@ -348,7 +348,7 @@ const CLIENT_LAYERS = ["retry", "connections", "routing", "requests", "sessions"
  * the folder `""`. A subfolder that is not listed belongs to its parent.
  */
 const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
-  machine: layers("rows", "contract", "session", "step", "date", "state", "reducer", "compose"),
+  machine: above([""], layers("rows", "contract", "session", "step", "date", "state", "reducer", "compose")),
   keyed: layers("transactions", "effects", "rooms"),
   cluster: layers(
     "runtime",

@@ -113,7 +113,7 @@ export { refusalTextOf, refusalTextOfError, refusedError, splitRefusal } from ".
 export type { LocalReducer } from "./reducer/local-reducer.ts";
 export { machinesOf } from "./compose/compose.ts";
 export { assertStateInvariants } from "./compose/assert-invariants.ts";
-export { type CheckedPosition, must, mustIndexExactly, StateInvariantError } from "./contract/invariants.ts";
+export { type CheckedPosition, must, mustIndexExactly, StateInvariantError } from "./invariants.ts";
 export type { ActiveMachines } from "./step/active-machines.ts";
 export { encodeTimelineBatch, readTimelineStart, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";
 export { mayHaveEmptyKey } from "./contract/import-target.ts";

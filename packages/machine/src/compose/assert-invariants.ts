@@ -1,5 +1,5 @@
 import type { Composite } from "../contract/composite.ts";
-import { must } from "../contract/invariants.ts";
+import { must } from "../invariants.ts";
 import { machinesOf } from "./compose.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { compareKeys, createSortedMap, Knob, type SortedMap } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
-import { must } from "../contract/invariants.ts";
+import { must } from "../invariants.ts";
 import { DeadSpans } from "./dead-spans.ts";
 import { countRow, encodeRowKey, noRows, type RowTotals } from "./row-bytes.ts";
 import type { FrozenRows, FrozenTable, Row, RowFiles, RowOrTombstone } from "./stored-rows.ts";

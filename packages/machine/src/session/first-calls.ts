@@ -21,7 +21,7 @@ import {
   unpackBytes,
 } from "@quorate/base";
 import { type FirstCall, type FirstCalls, KEYS_KEPT_MS } from "../contract/idempotent-call.ts";
-import { type CheckedPosition, must } from "../contract/invariants.ts";
+import { type CheckedPosition, must } from "../invariants.ts";
 
 /** A lookup then asks at most five maps, and expired calls add at most a quarter to the memory. Replays depend on it. */
 const GENERATION_MS = KEYS_KEPT_MS / 4;

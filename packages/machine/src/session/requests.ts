@@ -1,6 +1,6 @@
 import { IdMap } from "@quorate/base";
 import type { Settlement } from "../contract/composite.ts";
-import { type CheckedPosition, must } from "../contract/invariants.ts";
+import { type CheckedPosition, must } from "../invariants.ts";
 import { SETTLEMENT_OVERHEAD_BYTES } from "./limits.ts";
 
 /**

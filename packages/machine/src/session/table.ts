@@ -1,6 +1,6 @@
 import { ExpiryQueue } from "@quorate/base";
 import type { Settlement } from "../contract/composite.ts";
-import { type CheckedPosition, must } from "../contract/invariants.ts";
+import { type CheckedPosition, must } from "../invariants.ts";
 import type { SettleResult } from "./command.ts";
 import type { SessionLimits } from "./limits.ts";
 import { SessionRequests } from "./requests.ts";

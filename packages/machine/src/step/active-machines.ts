@@ -10,7 +10,7 @@ import {
   type LogServices,
   type Replay,
 } from "../contract/extensions.ts";
-import type { CheckedPosition } from "../contract/invariants.ts";
+import type { CheckedPosition } from "../invariants.ts";
 import { type LogRules, rulesOf } from "../contract/log-rules.ts";
 import type { CallTracer } from "../contract/machine-calls.ts";
 import { traceWork } from "../contract/traced-work.ts";
@@ -58,7 +58,7 @@ interface ExtendedMachine extends StateMachine<Shape> {
   restartTimer?(version: number): void;
   /** Returns the keys whose timer is known to be off although they are due. That of a reducer is empty. Not for steps. */
   listStoppedTimers?(version: number): readonly string[];
-  /** See `contract/invariants.ts`. */
+  /** See `invariants.ts`. */
   assertInvariants?(position: CheckedPosition): void;
   /** The rough size of a state that has no rows, without its history. */
   readonly weightInBytes?: number;

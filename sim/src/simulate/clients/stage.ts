@@ -5,7 +5,7 @@ import type { Stage } from "../faults/stage.ts";
 import type { DueTimes } from "../faults/due-times.ts";
 import type { HostFaults } from "../faults/host-faults.ts";
 import type { Leaks } from "./leaks.ts";
-import type { HostFiles } from "../processes/host-files.ts";
+import type { HostFiles } from "./host-files.ts";
 import type { TcpNetwork } from "../tcp/network.ts";
 
 /** What all lives of one run share. */

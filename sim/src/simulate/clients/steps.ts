@@ -6,7 +6,7 @@ import type { ClientStep, StepId } from "../faults/client-step.ts";
 import { type CallSite, findCallSite } from "../platform/call-site.ts";
 import type { CallFault } from "../faults/kinds/kind.ts";
 import { strikeAt } from "../faults/strike-step.ts";
-import type { ClientStage } from "./stage.ts";
+import type { Stage } from "../faults/stage.ts";
 
 /** Numbers the steps of one entry of the options `clients` and `processes`, across its restarts. */
 export class StepCounter {
@@ -53,12 +53,12 @@ export class Steps {
       this.strike(this.counter.next("timer", site), "after", "in a wait", nameCallers(site));
     };
   };
-  readonly #stage: ClientStage;
+  readonly #stage: Stage;
   readonly #machine: ClientMachine;
   readonly #node: VirtualNode | undefined;
 
   /** @param node - the node at which its connections stay, if any. */
-  constructor(stage: ClientStage, machine: ClientMachine, counter: StepCounter, node: VirtualNode | undefined) {
+  constructor(stage: Stage, machine: ClientMachine, counter: StepCounter, node: VirtualNode | undefined) {
     this.#node = node;
     this.#stage = stage;
     this.#machine = machine;

@@ -1,5 +1,4 @@
 /** Guesses which processes are replicas of one service, and which of them lead. A wrong guess only makes faults less useful. */
-import { findDatabases } from "../databases/database.ts";
 import type { CompiledProcess } from "../options.ts";
 
 /** A process leads for this long after a broadcast. */
@@ -14,10 +13,10 @@ export class Roles {
   readonly #lastSends = new Map<string, { readonly atMs: number; readonly peer: string }>();
   readonly #broadcastsMs = new Map<string, number>();
 
-  constructor(mains: Readonly<Record<string, CompiledProcess>>) {
+  constructor(mains: Readonly<Record<string, CompiledProcess>>, databases: readonly string[]) {
     this.spared = Object.keys(mains).filter((name) => mains[name]!.isSpared);
     this.entries = Object.keys(mains).filter((name) => mains[name]!.isEntry);
-    this.databases = [...findDatabases({ processes: mains }).keys()];
+    this.databases = databases;
     const groups = new Map<string, string[]>();
     for (const [name, main] of Object.entries(mains)) {
       if (this.databases.includes(name)) continue;

@@ -7,7 +7,6 @@
 import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
-import { outsideOfRun } from "./context.ts";
 import type { PrivateFile } from "@quorate/server/portable";
 
 /** `begin` and the invariants share one. */
@@ -16,6 +15,8 @@ const OF_TEST = { host: 0, pid: 0 };
 export class PrivateFiles {
   /** By host and by the user's path. */
   readonly #latest = new Map<string, { readonly pid: number; readonly path: string }>();
+  /** Read before the run, in which a process may have its own TMPDIR. */
+  readonly #parent = tmpdir();
   #root: string | null = null;
   #count = 0;
 
@@ -24,7 +25,7 @@ export class PrivateFiles {
   }
 
   createFolder(): string {
-    this.#root ??= realpathSync(mkdtempSync(join(outsideOfRun(tmpdir), "quorate-run-")));
+    this.#root ??= realpathSync(mkdtempSync(join(this.#parent, "quorate-run-")));
     const folder = join(this.#root, String(this.#count++));
     mkdirSync(folder);
     return folder;

@@ -23,7 +23,7 @@ import { Leaks } from "../clients/leaks.ts";
 import { Lives } from "./lives.ts";
 import { Nodes } from "./nodes.ts";
 import type { AnyOptions, ApplicationRun } from "../options.ts";
-import { HostFiles } from "../processes/host-files.ts";
+import { HostFiles } from "../clients/host-files.ts";
 import { ShortHistory } from "../faults/short-history.ts";
 import { StepWaits } from "../faults/step-waits.ts";
 import { Story } from "../story/story.ts";
@@ -65,7 +65,7 @@ export class Application {
     const load = new Load(plan, world.time);
     const hits = new AimedHits(plan, load);
     const habits = new Habits(plan.lifetimeMs);
-    const hostAim = new HostAim(plan.seed, mix, new Roles(options.processes ?? {}));
+    const hostAim = new HostAim(plan.seed, mix, new Roles(options.processes ?? {}, [...findDatabases(options).keys()]));
     this.load = load;
     this.hits = hits;
     this.story = new Story(world, ledger);

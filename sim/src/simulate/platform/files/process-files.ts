@@ -11,7 +11,7 @@ import { findDistantCallSite, onBehalfOf } from "../call-site.ts";
 import { atEndOfLife, findContext, refuse, type RunScope, type VirtualPlatform } from "../context.ts";
 import { halt } from "../death.ts";
 import { Reference } from "../event-loop.ts";
-import { findDevice, STANDARD_STREAMS } from "../../files/devices.ts";
+import { findDevice, STANDARD_STREAMS } from "./devices.ts";
 import { attempt, fail, systemCodeOf } from "../../files/errors.ts";
 import {
   type FileSystem,

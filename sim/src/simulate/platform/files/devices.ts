@@ -1,11 +1,11 @@
 /** The devices of a simulated process. Its standard input is empty. */
 import { randomFillSync } from "node:crypto";
 import { constants } from "node:fs";
-import { keepOutput } from "../platform/output.ts";
-import { attempt, fail } from "./errors.ts";
-import type { OpenFile } from "./file-system.ts";
-import { createStatus } from "./inodes.ts";
-import { realFs } from "./real-files.ts";
+import { keepOutput } from "../output.ts";
+import { attempt, fail } from "../../files/errors.ts";
+import type { OpenFile } from "../../files/file-system.ts";
+import { createStatus } from "../../files/inodes.ts";
+import { realFs } from "../../files/real-files.ts";
 
 export const STANDARD_STREAMS: readonly OpenFile[] = [
   createDevice("/dev/stdin"),

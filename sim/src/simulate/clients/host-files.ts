@@ -6,7 +6,7 @@
 import { Random } from "../../world/facts/random.ts";
 import type { MachineClocks } from "../../world/machine-clocks.ts";
 import type { ClientMachine } from "../../world/virtual-world.ts";
-import type { StepCounter } from "../clients/steps.ts";
+import type { StepCounter } from "./steps.ts";
 import type { Mix } from "../faults/mix.ts";
 import type { Stage } from "../faults/stage.ts";
 import type { FileSettings } from "../files/settings.ts";
