@@ -23,7 +23,8 @@ describe("a simulated database", { skip: lacksPostgres || lacksRedis }, () => {
     for (const path of [folder, join(folder, SOCKET_NAME)]) chmodSync(path, 0o777);
     port = (tcp!.address() as AddressInfo).port;
     postgres = await startPostgres({
-      setUp: (url) => query("CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw", url),
+      setUp: (url) =>
+        query('CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw; CREATE EXTENSION "uuid-ossp"', url),
     });
     redis = await startRedis();
   });
@@ -44,6 +45,14 @@ describe("a simulated database", { skip: lacksPostgres || lacksRedis }, () => {
     assert.match(failure.witness, new RegExp(`"db" has tried to ${verb}`, "u"));
     assertUntouched();
   }
+
+  test("makes ids with uuid-ossp, although its library first asks a daemon of the real machine", async () => {
+    let version;
+    const client = async () =>
+      void ([{ version }] = await query("SELECT substr(uuid_generate_v1()::text, 15, 1) AS version"));
+    const { failure } = await findFailure({ ...CALM, processes: { db: postgres }, clients: [client] });
+    assert.deepEqual([failure?.text, version], [undefined, "1"]);
+  });
 
   const remote = (): string => `host=127.0.0.1 port=${port}`;
   for (const { what, sql, verb } of [

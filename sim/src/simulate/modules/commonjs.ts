@@ -34,6 +34,8 @@ export class CommonJs {
   readonly #originalExtensions = { ...internals._extensions };
   /** A program may also create a module by `new Module()`, which Node's loader serves. */
   readonly #modules = new WeakSet<Module>();
+  /** As in Node, a deletion from `cache` does not affect these. */
+  readonly #imported = new Map<string, Module>();
   readonly #sources: Sources;
   readonly #load: Load;
   /** Without a parent, an older program takes itself for the main module. */
@@ -49,8 +51,19 @@ export class CommonJs {
     this.#root = this.createModule(join(process.cwd(), "simulation"));
   }
 
-  run({ path, bind }: CommonJsFile, loader: Loader, importer: string = ""): void {
-    if (path in this.cache) return;
+  /** Runs a file for `import`, at most once. */
+  import(file: CommonJsFile, loader: Loader): void {
+    if (!this.#imported.has(file.path)) this.#imported.set(file.path, this.run(file, loader));
+  }
+
+  /** Returns the module that `import` sees. Within a cycle, that is the one which is still running. */
+  findImported(path: string): Module | undefined {
+    return this.#imported.get(path) ?? this.cache[path];
+  }
+
+  /** Runs a file unless it is in the cache. The module may delete itself from there. */
+  run({ path, bind }: CommonJsFile, loader: Loader, importer: string = ""): Module {
+    if (path in this.cache) return this.cache[path]!;
     const parent = this.cache[importer] ?? this.#root;
     const module = this.createModule(path, parent);
     if (path === this.#entry) {
@@ -65,6 +78,7 @@ export class CommonJs {
     } finally {
       if (!module.loaded) Reflect.deleteProperty(this.cache, path);
     }
+    return module;
   }
 
   createModule(path: string, parent: Module = this.#root): Module {

@@ -105,8 +105,8 @@ export class Registry {
   }
 
   /** Returns a promise only if a top-level await is not over yet. */
-  #evaluate(source: Source, importer?: string): Promise<void> | undefined {
-    if (source.format === "commonjs") this.#commonJs.run(source, this.#createLoader(source), importer);
+  #evaluate(source: Source): Promise<void> | undefined {
+    if (source.format === "commonjs") this.#commonJs.import(source, this.#createLoader(source));
     if (source.format !== "module") return undefined;
     const instance = this.#link(source);
     if (instance.failure !== undefined) throw instance.failure.error;
@@ -138,7 +138,8 @@ export class Registry {
   require(specifier: string, importer: string): unknown {
     if (this.#replacements?.has(specifier) === true) return this.#replacements.get(specifier);
     const source = this.#sources.find(specifier, importer, "require");
-    if (this.#evaluate(source, importer) !== undefined) {
+    if (source.format === "commonjs") return this.#commonJs.run(source, this.#createLoader(source), importer).exports;
+    if (this.#evaluate(source) !== undefined) {
       const error = new Error(`${importer} cannot require ${source.path}, which has a top-level await. Use import().`);
       throw Object.assign(error, { code: "ERR_REQUIRE_ASYNC_MODULE" });
     }
@@ -151,7 +152,7 @@ export class Registry {
 
   /** For a source that is not an ES module. */
   #exportsOf(source: Source): unknown {
-    if (source.format !== "shared") return this.#commonJs.cache[source.path]?.exports;
+    if (source.format !== "shared") return this.#commonJs.findImported(source.path)?.exports;
     if (source.path === "node:process") return this.#globals.own["process"];
     return source.path === "node:module" ? this.#commonJs.moduleClass : source.exports;
   }
@@ -185,7 +186,7 @@ export class Registry {
     let module: { readonly exports: unknown } | undefined =
       source.format === "shared" ? { exports: this.#exportsOf(source) } : undefined;
     return () => {
-      const exports = (module ??= this.#commonJs.cache[source.path])?.exports as Exports | undefined;
+      const exports = (module ??= this.#commonJs.findImported(source.path))?.exports as Exports | undefined;
       return name === "default" && (hasNodeInterop || !exports?.["__esModule"]) ? exports : exports?.[name];
     };
   }

@@ -65,7 +65,7 @@ export function createInput(): PassThrough {
 /** Writes to the streams of the calling process. */
 export function createConsole(): Console {
   const own = new Console({ stdout: process.stdout, stderr: process.stderr });
-  // Only the global console has `Console`, `createTask` and the like.
+  // Only the global console has some functions, such as `Console`.
   const missing = Object.entries(outsideOfRun(() => console)).filter(
     ([name, value]) => typeof value === "function" && !(name in own),
   );

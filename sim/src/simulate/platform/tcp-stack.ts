@@ -13,7 +13,7 @@ export interface KeepAliveSettings {
   readonly intervalMs: number;
   /** The connection fails when this many have got no answer. */
   readonly probes: number;
-  /** `TCP_USER_TIMEOUT`. It replaces `probes`, and also limits the wait for the acknowledgement of data. */
+  /** Linux's TCP_USER_TIMEOUT. It replaces `probes`, and also limits the wait for the acknowledgement of data. */
   readonly userTimeoutMs?: number | undefined;
   /** Whether probes no longer wait for `idleMs` once the load has ended. */
   readonly isImpatient: boolean;

@@ -1,7 +1,7 @@
 /** Decides when one end of a connection probes its peer, and when it gives up, as Linux does. */
 import type { KeepAliveSettings } from "../platform/tcp-stack.ts";
 
-/** Linux retransmits for this long, unless `TCP_USER_TIMEOUT` is set. */
+/** Linux retransmits for this long, unless TCP_USER_TIMEOUT is set. */
 const RETRANSMIT_MS = 924_000;
 /** An impatient end looks this often whether the load has ended. */
 const IMPATIENT_MS = 1_000;

@@ -58,6 +58,13 @@ const AS_IN_NODE: Readonly<Record<string, Files>> = {
     "b.js": `module.exports = { ...require("./main.cjs") }; return;`,
     "data.json": `{ "list": [] }`,
   },
+  "a module that deletes itself from the cache runs for each require, and once for all imports": {
+    "main.mjs": `import first from "./fresh.cjs"; import { again } from "./other.mjs"; import required from "./old.cjs";
+      export default (tell) => tell([first.name, again === first, required.map((each) => each.name), new Set([first, ...required]).size]);`,
+    "other.mjs": `export { default as again } from "./fresh.cjs";`,
+    "old.cjs": `module.exports = [require("./fresh.cjs"), require("./fresh.cjs")];`,
+    "fresh.cjs": `delete require.cache[__filename]; module.exports = class Fresh {};`,
+  },
   "each file knows its own place": {
     "main.mjs": `import { meta } from "./a/meta.mjs"; import old from "./b/old.cjs"; export default (tell) => tell([meta, old, ${META}.url]);`,
     "a/meta.mjs": `export const meta = [${META}.url, ${META}.dirname, ${META}.filename, ${META}.resolve("./x.txt"), ${META}.resolve("zod")];`,

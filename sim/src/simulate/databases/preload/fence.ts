@@ -2,7 +2,7 @@
  * The part of the preloaded library that keeps a server from the real world, also during `setUp`.
  *
  * The server connects to nothing, looks up no name, starts no program, and changes no file outside of `QUORATE_FOLDER`.
- * Such a call fails with `EACCES`, and the first one is described in the file `QUORATE_REFUSAL`.
+ * Such a call fails with `EACCES`, and the first one that a statement has asked for is described in the file `QUORATE_REFUSAL`.
  *
  * A path is judged by its text. That is enough, because the folder has no symbolic link, and the server can create none.
  * This guards against accidents. It does not stop native code that makes its own system calls.
@@ -11,8 +11,15 @@ export const FENCE_SOURCE: string = String.raw`
 static char folder[PATH_MAX], refusal_path[PATH_MAX];
 static int is_cwd_inside = 1;
 
+/* The daemon and the state file of libuuid, which uuid-ossp uses. It tries them unasked, and works without them. */
+static int is_optional(const char *path) {
+  return strstr(path, "/run/uuidd/") != NULL || strstr(path, "/lib/libuuid/") != NULL;
+}
+
 /* Returns 0, for "not allowed". */
 static int refuse(const char *verb, const char *object) {
+  errno = EACCES;
+  if (is_optional(object)) return 0;
   int file = syscall(SYS_openat, AT_FDCWD, refusal_path, O_WRONLY | O_CREAT | O_EXCL, 0600);
   if (file >= 0) {
     dprintf(file, "%s %.200s", verb, object);
