@@ -240,6 +240,7 @@ export type HostFaultKind =
   | "congestion"
   | "power-cut"
   | "blackout"
+  | "slow-commit"
   | "slow-disk";
 
 /** A part of a replay: a fault that strikes when a client reaches `site` for the `count`-th time. */

@@ -6,6 +6,7 @@ import { CALM, connectPostgres, lacksPostgres, query, runOnce, sleep } from "./s
 
 const SCHEMA = `
   CREATE TABLE names (name text); CREATE UNLOGGED TABLE unlogged_names (name text);
+  CREATE TABLE events (id serial);
   CREATE TABLE accounts AS SELECT id, 0 AS cents FROM generate_series(1, 2) id;
   CREATE FUNCTION transfer(source int, target int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
     UPDATE accounts SET cents = cents - 1 WHERE id = source;
@@ -61,8 +62,27 @@ describe("the statements of a simulated Postgres", { skip: lacksPostgres }, () =
         client.query("INSERT INTO names VALUES ('ann')").then(() => performance.now() - startMs);
       return Promise.all(clients.map(insert));
     });
-    // A message takes up to 1 ms, and a sync 1.2 to 2 ms.
-    assert.ok(Math.min(...endsMs) > 1.2 && Math.max(...endsMs) < 6.2, endsMs.join(" "));
+    // A message takes up to 1 ms, and the work before a commit and its sync 1.2 to 2 ms each.
+    assert.ok(Math.min(...endsMs) > 2.4 && Math.max(...endsMs) < 8.2, endsMs.join(" "));
+  });
+
+  test("commit in another order than that of their serial numbers, if one session stalls", async () => {
+    const append = async (_q, { isLoaded }) => {
+      for (const client = await connectPostgres(); isLoaded(); await sleep(50))
+        await client.query("INSERT INTO events DEFAULT VALUES");
+    };
+    const follow = async (_q, { isLoaded, violated }) => {
+      for (const client = await connectPostgres(); isLoaded(); await sleep(20)) {
+        const { rows } = await client.query("SELECT max(id) - count(*) AS missing FROM events");
+        if (rows[0].missing > 0) violated("a gap");
+      }
+    };
+    // The second writer is half a period behind, so that only a stall lets it overtake the first.
+    const clients = [append, (q, tools) => sleep(25).then(() => append(q, tools)), follow];
+    const options = { ...CALM, faults: ["disk-stall"], seeds: 20, seconds: 1, processes: { db }, clients } as const;
+    const { failure } = await findFailure(options);
+    assert.equal(failure?.witness, "a gap");
+    assert.match(failure.text, /db stalls for .* before it completes the INSERT events of client \d/u);
   });
 
   test("meet a rare stall of the disk, which is the only fault that shrinking keeps", async () => {
@@ -79,6 +99,6 @@ describe("the statements of a simulated Postgres", { skip: lacksPostgres }, () =
     const { failure } = await findFailure({ ...options, seeds: 40, shrinkSeconds: 4 });
     assert.equal(failure?.witness, "a slow commit");
     assert.equal(failure.faults.length, 1, failure.text);
-    assert.match(failure.faults[0]!, /db needs .* more to sync the INSERT names of client 1/u);
+    assert.match(failure.faults[0]!, /db (needs .* more to sync|stalls for .*) the INSERT names of client 1/u);
   });
 });

@@ -98,17 +98,21 @@ describe("a Postgres that restarts", { skip: lacksPostgres }, () => {
     assert.deepEqual(ids, [1]);
   });
 
-  test("has a commit that it was syncing at the kill, although the client got an error", async () => {
-    const ids = await runScript(db, async (server) => {
-      const client = await connectPostgres();
-      const failed = assert.rejects(client.query("INSERT INTO items VALUES (1)"), /terminated unexpectedly/u);
-      // The statement arrives within 1 ms, and its sync takes longer.
-      await sleep(1);
-      server.kill(100);
-      await Promise.all([failed, sleep(1000)]);
-      return postgresStore("on").list();
+  test("has a commit that it was syncing at the kill, but not one that it was only preparing", async () => {
+    const fates = await runScript(db, async (server) => {
+      const seen = new Set<string>();
+      for (let killMs = 1; killMs <= 3; killMs++) {
+        const client = await connectPostgres();
+        const reply = timed(() => client.query(`INSERT INTO items VALUES (${killMs})`).then(() => "ok"));
+        await sleep(killMs);
+        server.kill(100);
+        await sleep(1000);
+        const isStored = (await postgresStore("on").list()).includes(killMs);
+        seen.add(`${(await reply)[0] === "ok" ? "ok" : "error"}, ${isStored ? "stored" : "absent"}`);
+      }
+      return [...seen];
     });
-    assert.deepEqual(ids, [1]);
+    assert.deepEqual(fates.slice(0, 2), ["error, absent", "error, stored"]);
   });
 
   test("keeps its connections in a pause, and answers afterwards", async () => {

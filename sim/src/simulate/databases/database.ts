@@ -9,8 +9,8 @@ export interface DatabaseRun {
   readonly name: string;
   readonly seed: number;
   findSession(client: TcpAddress): Session;
-  /** Takes the step of a sync, at which a fault may strike. Returns its duration. `what` names the data for a report. */
-  beginSync(what: string): number;
+  /** Takes a step at which a fault may strike. Returns its duration. `what` names the statement for a report. */
+  beginWrite(step: "commit" | "sync", what: string): number;
   /** Tells a kill from a power cut, when a life ends. */
   hasLostPower(): boolean;
   /** Adds a notable line to the report. It follows the name of the database. */

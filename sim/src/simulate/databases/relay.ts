@@ -235,10 +235,16 @@ export class Relay {
   #beginDelay({ pid, delay }: DelayedProcess): number {
     const fraction = this.#draw("delay", ++this.#delays);
     if (delay === "work") return WORK_MS_MAX * fraction;
-    if (delay === "commit") return COMMIT_MS + WORK_MS_MAX * fraction;
     const topics = [...this.#pairs].flatMap(({ link, session }) => (link?.pid === pid && session.nameRunning()) || []);
     const recoveryMs = this.#noteReady === null ? 0 : RECOVERY_MS_MAX * fraction;
-    return COMMIT_MS + recoveryMs + this.#run.beginSync(topics.length === 0 ? "its log" : topics.join(" and "));
+    return (
+      COMMIT_MS +
+      recoveryMs +
+      this.#run.beginWrite(
+        delay,
+        topics.length === 0 ? (delay === "sync" ? "its log" : "a transaction") : topics.join(" and "),
+      )
+    );
   }
 
   #setTimer(dueUs: number): void {

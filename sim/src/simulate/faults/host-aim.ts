@@ -7,7 +7,7 @@
  * 3. In many runs, a broadcast reaches only a bare majority in time, so that the replicas differ.
  * 4. Faults of processes are rationed, and only a few overlap, so that the protocol makes the progress that its bugs need.
  *
- * A database has no protocol to stall. It gets a few outages in any theme, often while it syncs a commit.
+ * A database has no protocol to stall. It gets a few outages in any theme, often within a commit.
  *
  * Each draw is keyed by its step, so a run changes little if shrinking drops a fault.
  */
@@ -32,8 +32,8 @@ const SIGNALS_MAX = 3;
 /** For the databases of one run. */
 const OUTAGES_MAX = 2;
 const OUTAGE_MS = { least: 100, most: 8_000 };
-/** Multiply the run's rates at the sync of a database. One stall holds up all of its commits. */
-const AT_COMMITS = { outages: 15, stalls: 0.2 };
+/** Multiply the run's rates at the commits of a database. One stall of a sync holds up all of them. */
+const AT_COMMITS = { outages: 8, stalls: 0.2 };
 const FAULT_MS_MAX = 10_000;
 /** The assumed number of receivers of a first broadcast. */
 const FIRST_FAN_OUT = 3;
@@ -167,10 +167,11 @@ export class HostAim {
   }
 
   #drawForOperation({ moment, topic, operation, name }: HostStep, random: Random): Kind | undefined {
-    const { stallRate, messageKinds, messageRate } = this.mix;
+    const { stallRate, slowCommitRate, messageKinds, messageRate } = this.mix;
     if (moment === "write") {
-      const share = this.roles.databases.includes(name) ? AT_COMMITS.stalls : 1;
-      return random.fraction() < share * stallRate ? "slow-disk" : undefined;
+      const isDatabase = this.roles.databases.includes(name);
+      if (isDatabase && topic === "commit") return random.fraction() < slowCommitRate ? "slow-commit" : undefined;
+      return random.fraction() < (isDatabase ? AT_COMMITS.stalls : 1) * stallRate ? "slow-disk" : undefined;
     }
     if (moment !== "send") return undefined;
     if (operation !== undefined) return this.#drawForConnection(operation, topic, random);

@@ -59,6 +59,8 @@ export interface Mix extends Settings {
   readonly databaseKinds: readonly Kind[];
   /** The chance that a database is hit at a step that it takes for the first time, in any theme. */
   readonly databaseRate: number;
+  /** The chance that a session of a database stalls before its commit. */
+  readonly slowCommitRate: number;
 }
 
 /** The faults that may hit a database, by their names. A database is a server, so the names for clients leave it alone. */
@@ -185,6 +187,7 @@ export function drawMix(seed: number, allowed: readonly ApplicationFault[]): Mix
     signalRate: allows("sigterm") ? random.pick([0, 0, 0.03, 0.2]) : 0,
     databaseKinds: listDatabaseKinds(allowed),
     databaseRate: random.pick(DATABASE_RATES),
+    slowCommitRate: allows("slow-commit") ? random.pick([0, 0.02, 0.05, 0.15]) : 0,
   };
 }
 
@@ -199,6 +202,7 @@ export function narrowMix(mix: Mix, allowed: readonly ApplicationFault[]): Mix {
     ...mix,
     signalRate: allows("sigterm") ? mix.signalRate : 0,
     stallRate: allows("slow-disk") ? mix.stallRate : 0,
+    slowCommitRate: allows("slow-commit") ? mix.slowCommitRate : 0,
     processKinds: mix.processKinds.filter(allows),
     sequelKinds: mix.sequelKinds.filter(allows),
     messageKinds: mix.messageKinds.filter(allows),

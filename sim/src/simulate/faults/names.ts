@@ -39,7 +39,7 @@ export const NAMES: Readonly<Record<ApplicationFault, FaultName>> = {
   },
   pause: { meaning: "A node, process or database is paused.", scheduledAs: "pause", needs: "nodes or processes" },
   "disk-stall": {
-    meaning: "A disk syncs slowly.",
+    meaning: "A disk syncs slowly, or a session of a database stalls before its commit.",
     scheduledAs: "disk-stall",
     needs: "nodes or processes",
     occasionWithoutNodes: "a call of disk.append, an asynchronous sync of a file, or a commit in a database",

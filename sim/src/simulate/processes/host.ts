@@ -116,10 +116,11 @@ export class Host {
     };
   }
 
-  /** For a database, whose real server writes its own files. Returns the duration of the sync. */
-  beginLogSync(what: string): number {
-    const step = this.#stepOf(this.#life!, "sync of the log", "write");
-    return this.#syncMsOf(step, this.#take(this.#life!, step, `while it syncs ${what}`, ""), () => what);
+  /** For a database, whose real server writes its own files. Returns the duration of the step. */
+  beginDatabaseWrite(topic: "commit" | "sync", what: string): number {
+    const step = this.#stepOf(this.#life!, topic, "write");
+    const when = `${topic === "sync" ? "while it syncs" : "before it completes"} ${what}`;
+    return this.#syncMsOf(step, this.#take(this.#life!, step, when, ""), () => what);
   }
 
   /** Timers are told apart by their delays, because a stack for each would double the cost of a run. */

@@ -118,7 +118,7 @@ export class Lives {
       name,
       seed: run.seed,
       findSession: tcp.addDatabase(name, program.createDecoder),
-      beginSync: (what) => this.hosts.all.get(name)!.beginLogSync(what),
+      beginWrite: (step, what) => this.hosts.all.get(name)!.beginDatabaseWrite(step, what),
       hasLostPower: () => this.hosts.links.unpowered.has(name),
       note: (what) => void (story.add("note", name, what).isNotable = true),
       abort: (error) => {

@@ -1,27 +1,28 @@
 /**
  * The part of the preloaded library that lets the sessions of Postgres overlap, and reports their keep-alive settings.
  *
- * A session gives way to the others while its commit syncs the log (`log.ts`), before a commit that syncs nothing, and
- * between the statements of one request, such as those of a function or a trigger. The last two use the hooks that
- * Postgres has for extensions. They are found by name, so the compiler needs no headers of the server.
+ * A session gives way to the others at three points:
+ * - Between the statements of one request, such as those of a function or a trigger.
+ * - Before it commits a change. Others can overtake it here, and a commit without a sync has a window too.
+ * - While it syncs the log (`log.ts`). Other commits then wait for it.
+ *
+ * The first two use the hooks that Postgres has for extensions. They are found by name, so the compiler needs no headers.
  */
 import { KEEP_ALIVE_SETTINGS } from "./records.ts";
 
 export const POSTGRES_SOURCE: string = String.raw`
 /* Only the first statements of a request may give way, or a long loop would take a turn for each round. */
-enum { XACT_EVENT_PRE_COMMIT = 5, SYNCHRONOUS_COMMIT_OFF = 0, YIELDING_STATEMENTS_MAX = 8 };
+enum { XACT_EVENT_PRE_COMMIT = 5, YIELDING_STATEMENTS_MAX = 8 };
 static const char *setting_names[] = { ${KEEP_ALIVE_SETTINGS.map((name) => `"${name}"`).join(", ")} };
 enum { SETTINGS = sizeof setting_names / sizeof *setting_names };
 
-static int *settings[SETTINGS], reported_settings[SETTINGS], *synchronous_commit;
-static uint64_t *last_log_record, statements;
+static int *settings[SETTINGS], reported_settings[SETTINGS];
+static uint64_t statements;
 static uint32_t (*find_transaction_id)(void);
 static void (*start_executor)(void *query, int flags);
 
 static void before_commit(int event, void *argument) {
-  if (event != XACT_EVENT_PRE_COMMIT || find_transaction_id() == 0) return;
-  /* A transaction without a record has changed only unlogged or temporary tables. */
-  if (*synchronous_commit == SYNCHRONOUS_COMMIT_OFF || *last_log_record == 0) take_time(COMMIT);
+  if (event == XACT_EVENT_PRE_COMMIT && find_transaction_id() != 0) take_time(COMMIT);
 }
 
 static void before_statement(void *query, int flags) {
@@ -36,8 +37,6 @@ static void hook_session(void) {
   void (*register_callback)(void (*)(int, void *), void *) = dlsym(RTLD_DEFAULT, "RegisterXactCallback");
   if (register_callback == NULL) return;
   find_transaction_id = dlsym(RTLD_DEFAULT, "GetTopTransactionIdIfAny");
-  synchronous_commit = dlsym(RTLD_DEFAULT, "synchronous_commit");
-  last_log_record = dlsym(RTLD_DEFAULT, "XactLastRecEnd");
   register_callback(before_commit, NULL);
   void **hook = dlsym(RTLD_DEFAULT, "ExecutorStart_hook");
   start_executor = *hook != NULL ? *hook : dlsym(RTLD_DEFAULT, "standard_ExecutorStart");

@@ -36,7 +36,7 @@ export const RecordKind = {
   refused: 15,
 } as const;
 
-/** The sync of the log, a commit that needs none, and the work between two statements of one request. */
+/** The sync of the log, the work before a commit, and that between two statements of one request. */
 export const DELAYS = ["sync", "commit", "work"] as const;
 export type Delay = (typeof DELAYS)[number];
 

@@ -2,11 +2,11 @@
 import { showTimeSpan } from "../../../world/facts/show-time-span.ts";
 import { TAKEOVER_MS } from "../habits.ts";
 import type { Kinds, PowerLoss } from "./kind.ts";
-import { drawDowntimeMs } from "./lengths.ts";
+import { between, drawDowntimeMs } from "./lengths.ts";
 
 const SHOWN_FILES_MAX = 4;
 
-export const POWER: Kinds<"crash" | "sigterm" | "power-cut" | "blackout" | "slow-disk"> = {
+export const POWER: Kinds<"crash" | "sigterm" | "power-cut" | "blackout" | "slow-disk" | "slow-commit"> = {
   crash: {
     lasts: "briefly",
     atClients: {
@@ -72,6 +72,19 @@ export const POWER: Kinds<"crash" | "sigterm" | "power-cut" | "blackout" | "slow
       drawMs: (_random, usual) => usual.delayMs(),
       strike({ text, tell, delay }, { ms }) {
         tell(`needs ${showTimeSpan(ms)} more to sync ${text}`);
+        delay(ms);
+      },
+    },
+  },
+  // One session of a database stalls before its commit. Unlike a slow sync, this lets later transactions commit first.
+  "slow-commit": {
+    lasts: "briefly",
+    atProcesses: {
+      allowedBy: ["disk-stall"],
+      family: "write",
+      drawMs: between(20, 1_500),
+      strike({ text, tell, delay }, { ms }) {
+        tell(`stalls for ${showTimeSpan(ms)} before it completes ${text}`);
         delay(ms);
       },
     },
