@@ -18,7 +18,8 @@ export interface CallSite {
   readonly caller: "module" | "test" | "library";
 }
 
-const FRAMES_MAX = 16;
+/** The way from a promised timer to its step takes 15 frames, and a report names up to three callers. */
+const FRAMES_MAX = 18;
 const DISTANT_FRAMES_MAX = 64;
 const TOOLING =
   /node:internal\/(?:modules|perf|test_runner)\/|node_modules[\\/](?:@?babel(?![\\/-]runtime)|esbuild|@?jest(?!-mock)|thread-stream|ts-(?:jest|node)|tsx|@?vite(?!st[\\/]spy))/u;
