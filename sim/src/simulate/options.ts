@@ -89,7 +89,7 @@ export interface SimulationOptions {
   /**
    * The maximum number of seeds, not counting those that `fc.pre` skips. Without this option, a search with a database also
    * ends after about 45 CPU seconds, those of the server included. The default is 20, or with `nodes: 0` as
-   * many as take 30 to 60 CPU seconds.
+   * many as take a small protocol 30 to 60 CPU seconds. Services with HTTP and files need several minutes.
    */
   readonly seeds?: number;
   /** Simulated seconds of load in each run. The default is 4. */
