@@ -10,7 +10,7 @@ import { EXAMPLE, FENCES_ONLY_WRITES, SCHEMA } from "./lock-pattern.ts";
 
 const AsyncFunction = (async () => undefined).constructor as FunctionConstructor;
 /** The first of these pauses a holder until its rival is at the same statement. */
-const FEW_SEEDS = { seed: 5, seeds: 3 };
+const FEW_SEEDS = { seed: 13, seeds: 3 };
 
 function simulateDeposits(db, example, options) {
   const deposit = new AsyncFunction(
