@@ -23,7 +23,7 @@ async function measureSession(
     // The clocks of two machines differ by up to 4 %.
     for (await sleep(500); seconds < 30 && (await isHeld()); await sleep(1000)) seconds += 1;
   };
-  const holder = async () => void (await hold());
+  const holder = () => hold().then(() => undefined);
   const { failure } = await findFailure({ ...CALM, processes: { db, holder }, clients: [watcher] });
   assert.equal(failure?.text, undefined);
   return seconds;

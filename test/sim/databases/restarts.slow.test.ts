@@ -91,7 +91,7 @@ describe("a Postgres that restarts", { skip: lacksPostgres }, () => {
       await assert.rejects(open.query("COMMIT"), /terminated unexpectedly|ECONNRESET/u);
       await sleep(2900);
       const seen = new Set<unknown>();
-      while (!seen.has("ok")) (seen.add((await timed(() => query("SELECT").then(() => "ok")))[0]), await sleep(10));
+      for (; !seen.has("ok"); await sleep(10)) seen.add((await timed(() => query("SELECT").then(() => "ok")))[0]);
       return [[...seen], await postgresStore("on").list()];
     });
     assert.deepEqual(answers, ["ECONNREFUSED", "57P03", "ok"]);
