@@ -55,9 +55,20 @@ for (const [version, fc] of Object.entries({ 4: fc4, 5: fc5 })) {
   });
 }
 
+function listenWith(listener) {
+  return ({ name, net }) => {
+    net.listen(listener);
+    net.send(name, "hello");
+  };
+}
+
 const SKIPPING = {
   begin: { clients: [], begin: () => fc5.pre(false) },
   "a process": { processes: { worker: () => fc5.pre(false) } },
+  "a timer": { processes: { worker: () => void setTimeout(() => fc5.pre(false), 1) }, seconds: 1 },
+  "a detached promise": { processes: { worker: () => void Promise.resolve(false).then(fc5.pre) }, seconds: 1 },
+  "a listener": { processes: { worker: listenWith(() => fc5.pre(false)) }, seconds: 1 },
+  "an asynchronous listener": { processes: { worker: listenWith(async () => fc5.pre(false)) }, seconds: 1 },
   "an invariant": { clients: [], invariants: [async () => fc5.pre(false)] },
 };
 for (const [who, options] of Object.entries(SKIPPING)) {

@@ -103,6 +103,7 @@ export class UserClient {
       clock: { ...machine.process.clock, after: (ms, then) => this.#after(ms, then) },
       random: () => random.fraction(),
       fail: (witness) => run.fail("X1", witness),
+      skipsRun: (error) => this.skipsRun(error),
       isAlive: () => machine.process.isAlive,
       whenEnded: (ended) => machine.process.whenEnded(ended),
       time: cluster.world.time,
@@ -139,8 +140,7 @@ export class UserClient {
       return await this.#enter(async () => main(this.#createTools()));
     } catch (error) {
       // A dead process is stopped by an exception, and never returns.
-      if (!this.machine.process.isAlive) return new Promise(() => undefined);
-      if (fc.PreconditionFailure.isFailure(error)) return this.#skipRun();
+      if (!this.machine.process.isAlive || this.skipsRun(error)) return new Promise(() => undefined);
       const isAbort = signal.aborted && [error, (error as Error | null)?.cause].includes(signal.reason);
       if (isAbort && this.steps !== null) return undefined;
       throw error;
@@ -151,12 +151,13 @@ export class UserClient {
     this.machine.process.enter(() => this.#load.abort());
   }
 
-  /** Ends the run as a violation does. `runApplication` then knows by the count that it is none. */
-  #skipRun(): Promise<never> {
+  /** If `fc.pre` has thrown `error`, ends the run as a violation does. `runApplication` knows by the count that it is none. */
+  skipsRun(error: unknown): boolean {
+    if (!fc.PreconditionFailure.isFailure(error)) return false;
     const { run, story } = this.#stage;
     if (!story.isOver) story.count(COUNTED_IF_USED.skippedRuns);
     run.fail("X1", "fc.pre has skipped this run");
-    return new Promise(() => undefined);
+    return true;
   }
 
   #after(ms: number, then: () => void): () => void {

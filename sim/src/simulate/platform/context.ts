@@ -41,6 +41,8 @@ export interface VirtualPlatform {
   readonly loop: EventLoop;
   readonly random: () => number;
   readonly fail: (witness: string) => void;
+  /** Ends the run without a verdict if `fc.pre` has thrown `error`. Returns whether it has. */
+  readonly skipsRun: (error: unknown) => boolean;
   readonly isAlive: () => boolean;
   /** Calls `ended` when the process dies. */
   readonly whenEnded: (ended: () => void) => void;

@@ -22,12 +22,15 @@ export function noteOrigin(error: unknown, call: string): void {
 
 /**
  * Calls the process's own handlers, and returns whether it has any. The caller has the async context of that process.
+ * The error of `fc.pre` always counts as handled, and reaches no handler.
  *
  * @param promise - the rejected one. Without it, only the handlers of exceptions apply, as at the top level of a module.
  */
 export function isHandled(process: VirtualPlatform, origin: Origin, error: unknown, promise?: unknown): boolean {
   const { handlers, noteHandled } = process.identity ?? {};
-  if (handlers === undefined || !process.isAlive()) return false;
+  if (!process.isAlive()) return false;
+  if (process.skipsRun(error)) return true;
+  if (handlers === undefined) return false;
   const isRejection = origin === "unhandledRejection" && promise !== undefined;
   try {
     if (!(isRejection ? handlers.rejection(error, promise) : handlers.exception(error, origin))) return false;

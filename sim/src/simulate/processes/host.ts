@@ -43,6 +43,7 @@ export interface HostSurroundings {
 interface Life {
   readonly machine: ClientMachine;
   readonly steps: StepCounter;
+  readonly skipsRun: (error: unknown) => boolean;
   /** What has waited for a pause, oldest first. Sends have their own queue, so that none runs the user's code. */
   readonly tasks: (() => void)[];
   readonly sends: (() => void)[];
@@ -74,9 +75,18 @@ export class Host {
     return this.#life!.machine;
   }
 
-  boot({ machine, steps, files }: UserClient): Pick<ProcessTools, "name" | "net" | "disk"> {
+  boot(client: UserClient): Pick<ProcessTools, "name" | "net" | "disk"> {
+    const { machine, steps, files } = client;
     const { stage } = this.#hosts;
-    const life: Life = { machine, steps: steps!.counter, tasks: [], sends: [], inbox: [], listener: null };
+    const life: Life = {
+      machine,
+      steps: steps!.counter,
+      skipsRun: (error) => client.skipsRun(error),
+      tasks: [],
+      sends: [],
+      inbox: [],
+      listener: null,
+    };
     this.#life = life;
     this.#firstAddress ||= machine.address;
     // After a kill, the operating system still writes what it has got.
@@ -218,7 +228,7 @@ export class Host {
       story.traffic?.received(message);
       const result = life.listener!(copy(message.value), from);
       const failIfAlive = (error: unknown): void => {
-        if (life.machine.process.isAlive) throw error;
+        if (life.machine.process.isAlive && !life.skipsRun(error)) throw error;
       };
       if (result instanceof Promise) run.spawn(result.catch(failIfAlive));
     });
