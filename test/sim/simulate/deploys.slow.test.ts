@@ -75,3 +75,19 @@ test("a method that puts an object in two places fails in a simulation too", asy
   const { failure } = await findFailure({ ...options, begin: (q) => q.room(shops).at("a").pick(), print() {} });
   assert.match(failure.witness, /cannot be stored at both .*"orders".*"current"/u);
 });
+
+test("rooms use UTC as real runners do, while clients have the time zone of the test", async (t) => {
+  const { TZ } = process.env;
+  t.after(() => (TZ === undefined ? delete process.env.TZ : (process.env.TZ = TZ)));
+  process.env.TZ = "Asia/Tokyo";
+  const hourOf = () => new Date(0).getHours();
+  const clocks = room({ name: "clocks", state: {}, methods: { call: hourOf }, queries: { query: hourOf } });
+  let hours;
+  async function client(q) {
+    const clock = q.room(clocks).at("hall");
+    hours = { call: await clock.call(), query: await clock.query(), client: hourOf() };
+  }
+  const { failure } = await findFailure({ app: { clocks }, clients: [client], faults: [], seeds: 1, print() {} });
+  assert.equal(failure, null, failure?.text);
+  assert.deepEqual(hours, { call: 0, query: 0, client: 9 });
+});

@@ -31,9 +31,14 @@ export function setTimeZone({ run, process: life }: Context, zone: string | unde
 /** Runs `work`, which must be synchronous, in the time zone of the calling life. */
 export function inOwnZone<T>(work: () => T): T {
   const life = findProcess();
-  if (life === undefined || !zones.has(life)) return work();
+  return life === undefined || !zones.has(life) ? work() : inZone(zones.get(life), work);
+}
+
+/** Runs `work`, which must be synchronous, in a time zone. A worker thread stays in that of its process. */
+export function inZone<T>(zone: string | undefined, work: () => T): T {
   const real = realVariables["TZ"];
-  setRealZone(zones.get(life));
+  if (zone === real) return work();
+  setRealZone(zone);
   try {
     return work();
   } finally {

@@ -7,16 +7,29 @@ import { eventually } from "../../world/facts/patience.ts";
 import { withRoomGlobals } from "../../world/room-globals.ts";
 import { simulatedRunners } from "../../world/runners.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import { inZone } from "../platform/time-zone.ts";
 
 const TRY_MS = 2_000;
+/** A real runner has this time zone on every machine. */
+const RUNNER_ZONE = "UTC";
 
 /** Throws as a runner would, for instance if `state` uses the clock. */
 export function loadModule(module: object): AppCode {
   return withRoomGlobals(
     0,
     () => 0,
-    () => watchBuiltins(loadApp(module)),
+    () => inZone(RUNNER_ZONE, () => watchBuiltins(loadApp(module))),
   );
+}
+
+function inZoneOfRunner(app: AppCode): AppCode {
+  return {
+    manifest: app.manifest,
+    takesChunks: app.takesChunks === true,
+    query: (...values) => inZone(RUNNER_ZONE, () => app.query(...values)),
+    present: (...values) => inZone(RUNNER_ZONE, () => app.present(...values)),
+    call: (...values) => inZone(RUNNER_ZONE, () => app.call(...values)),
+  };
 }
 
 /** Gets the date of a room's timer, or of the last delayed job that it has added to a queue. Null cancels it. */
@@ -54,7 +67,7 @@ export class Deploys {
   readonly #apps: readonly AppCode[];
 
   constructor(run: FaultedRun, modules: readonly object[], onDueDate: DueDateListener) {
-    const apps = modules.map((module) => withDueDates(loadModule(module), onDueDate));
+    const apps = modules.map((module) => inZoneOfRunner(withDueDates(loadModule(module), onDueDate)));
     const load: LoadCode = (code) => apps[Number(code)]!;
     this.#run = run;
     this.#apps = apps;
