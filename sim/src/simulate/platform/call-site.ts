@@ -21,6 +21,8 @@ export interface CallSite {
 /** The way from a promised timer to its step takes 15 frames, and a report names up to three callers. */
 const FRAMES_MAX = 18;
 const DISTANT_FRAMES_MAX = 64;
+/** The trap of the patch, and its caller. */
+const FRAMES_TO_CALLER_OF_PATCH = 2;
 const TOOLING =
   /node:internal\/(?:modules|perf|test_runner)\/|node_modules[\\/](?:@?babel(?![\\/-]runtime)|esbuild|@?jest(?!-mock)|thread-stream|ts-(?:jest|node)|tsx|@?vite(?!st[\\/]spy))/u;
 const FRAME = /^\s+at (?:.*? \(|async )?(?:file:\/\/)?(.+?):(\d+):\d+\)?$/u;
@@ -35,6 +37,11 @@ let ownRoot: string | undefined;
 /** @param callee - the function whose caller is wanted. */
 export function findCallSite(callee: PlatformFunction = findCallSite): CallSite {
   return findWithin(FRAMES_MAX, callee);
+}
+
+/** Classifies the code that has called a patched method itself. Node and Quorate count as libraries. */
+export function findDirectCaller(handle: PlatformFunction): CallSite["caller"] {
+  return findWithin(FRAMES_TO_CALLER_OF_PATCH, handle).caller;
 }
 
 /** For a caller deep within Node or a library. */

@@ -14,6 +14,7 @@ import { Duplex } from "node:stream";
 import { Worker } from "node:worker_threads";
 import { findDistantCallSite } from "./call-site.ts";
 import { outsideOfRun, refuse, reportEscape, USE_A_FAKE } from "./context.ts";
+import { eventTargetPatches } from "./event-targets.ts";
 import { listFilePatches } from "./files/patches.ts";
 import { listOutputPatches } from "./output.ts";
 import type { Patch } from "./patches.ts";
@@ -37,6 +38,7 @@ export function listIoPatches(): readonly Patch[] {
     ...listProcessGuards(),
     ...listDatabaseGuards(),
     ...listSubscriptionPatches(),
+    ...eventTargetPatches,
   ];
   return [
     // These come first, so that they keep the unguarded `write` of a socket.
