@@ -10,7 +10,7 @@ import { explain, type Finding, Search } from "../search/search.ts";
 import { simulateApplication } from "../search/simulate-application.ts";
 import { CallTally } from "../story/call-tally.ts";
 import { ask } from "./channel.ts";
-import { JOB_VARIABLE, type JobSettings } from "./protocol.ts";
+import { JOB_VARIABLE, type JobVariable } from "./protocol.ts";
 
 const NO_RUNS: ApplicationResult = { runs: 0, simulatedSeconds: 0, counts: {}, failure: null };
 
@@ -25,12 +25,12 @@ interface Call {
 }
 
 export class Job {
-  readonly #settings: JobSettings;
+  readonly #settings: JobVariable;
   /** The line of each call so far. */
   readonly #lines: string[] = [];
   #lastTurn: Promise<unknown> = Promise.resolve();
 
-  constructor(settings: JobSettings) {
+  constructor(settings: JobVariable) {
     this.#settings = settings;
   }
 
@@ -38,11 +38,17 @@ export class Job {
   static takeFromEnvironment(): Job | null {
     const text = realProcess.env[JOB_VARIABLE];
     Reflect.deleteProperty(realProcess.env, JOB_VARIABLE);
-    return text === undefined ? null : new Job(JSON.parse(text) as JobSettings);
+    return text === undefined ? null : new Job(JSON.parse(text) as JobVariable);
   }
 
   /** Concurrent calls take turns. */
   simulate(line: string, compile: Compile): Promise<ApplicationResult> {
+    if (realProcess.ppid !== this.#settings.commandPid) {
+      const message =
+        "simulate: the file of quorate simulate has started this process, which cannot take part in the search. " +
+        "Pass the file that calls simulate() itself, or let the test runner start no worker process";
+      throw new QuorateError("BAD_OPTION", "not-applied", message);
+    }
     const number = this.#lines.push(line);
     const count = this.#lines.filter((other) => other === line).length;
     const turn = this.#lastTurn.then(() => this.#perform(count === 1 ? line : `${line} #${count}`, number, compile));

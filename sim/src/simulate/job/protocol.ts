@@ -11,7 +11,7 @@
  * 3. `end`
  */
 
-/** The environment variable that makes a process a job. Its value is a `JobSettings` as JSON. */
+/** The environment variable that makes a process a job. Its value is a `JobVariable` as JSON. */
 export const JOB_VARIABLE = "QUORATE_SIMULATION_JOB";
 /** The file descriptor of the job's socket. */
 export const JOB_FD = 3;
@@ -21,6 +21,11 @@ export interface JobSettings {
   readonly release: string;
   /** The saved run to repeat, in place of a search. */
   readonly replayFile?: string;
+}
+
+export interface JobVariable extends JobSettings {
+  /** A child of the job may inherit the variable, but `JOB_FD` is another file there. */
+  readonly commandPid: number;
 }
 
 /** What some runs of one simulation have shown. */

@@ -148,6 +148,19 @@ for (const { what, line = "shop.mjs --seeds 3 --jobs 1", code = "", exit, says }
   });
 }
 
+test("a child of the file is refused, and writes nothing to its own descriptor 3", async (t) => {
+  const { folder, run } = createProject(t, "await simulate(SMALL);");
+  writeFileSync(
+    join(folder, "runner.cjs"),
+    `const stdio = ["ignore", "inherit", "inherit", require("fs").openSync("ledger", "w+")];
+    require("child_process").spawnSync(process.execPath, ["shop.mjs"], { stdio });`,
+  );
+  const { code, stderr } = await run("runner.cjs --seeds 1");
+  assert.equal(readFileSync(join(folder, "ledger"), "utf8"), "");
+  assert.match(stderr, /let the test runner start no worker process/u);
+  assert.equal(code, 2);
+});
+
 test("a run that hangs is killed, and named", async (t) => {
   const { folder } = createProject(t, "await simulate({ ...SMALL, begin() { for (;;); } });");
   const plan = { timeMs: 1, seedsMax: 1, firstSeed: 7, folder };

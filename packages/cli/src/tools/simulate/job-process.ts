@@ -2,7 +2,14 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
-import { JOB_FD, JOB_VARIABLE, type JobRequest, type JobRequests, type JobSettings } from "@quorate/sim/job-protocol";
+import {
+  JOB_FD,
+  JOB_VARIABLE,
+  type JobRequest,
+  type JobRequests,
+  type JobSettings,
+  type JobVariable,
+} from "@quorate/sim/job-protocol";
 
 const OUTPUT_LENGTH_MAX = 4_000;
 const HAS_PROCESS_GROUPS = process.platform !== "win32";
@@ -24,8 +31,9 @@ export class JobProcess {
   readonly #child: ChildProcess;
 
   constructor({ file, args }: Program, settings: JobSettings, requests: JobRequests) {
+    const variable: JobVariable = { ...settings, commandPid: process.pid };
     const child = spawn(process.execPath, [...process.execArgv, "--", file, ...args], {
-      env: { ...process.env, [JOB_VARIABLE]: JSON.stringify(settings) },
+      env: { ...process.env, [JOB_VARIABLE]: JSON.stringify(variable) },
       stdio: ["ignore", "pipe", "pipe", "pipe"],
       // Ctrl-C must reach only the command, so that a job can still save its failure, and stop its databases.
       detached: HAS_PROCESS_GROUPS,
