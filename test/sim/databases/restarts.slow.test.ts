@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { type Database, findFailure, type SimulationOptions, startPostgres, startRedis } from "quorate/sim";
 import {
@@ -81,6 +82,20 @@ describe("a Postgres that restarts", { skip: lacksPostgres }, () => {
   let db;
   before(async () => (db = await startPostgres({ setUp: (url) => query("CREATE TABLE items (id int)", url) })));
   after(() => db.stop());
+
+  test("shares its host with a process that finds the files of begin there, also after the restart", async () => {
+    let settings: string | undefined;
+    async function main({ faults }) {
+      faults.process("db").kill(10);
+      await sleep(100);
+      settings = readFileSync("settings.txt", "utf8");
+    }
+    await runOnce(db, async () => undefined, {
+      begin: () => writeFileSync("settings.txt", "of begin"),
+      processes: { db, web: { main, host: "db" } },
+    });
+    assert.equal(settings, "of begin");
+  });
 
   test("closes and refuses connections after a kill, starts up, and has exactly its commits", async () => {
     const [answers, ids] = await runScript(db, async (server) => {

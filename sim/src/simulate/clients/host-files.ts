@@ -42,6 +42,11 @@ export class HostFiles {
     return this.#options.processes![processName]!.host ?? processName;
   }
 
+  /** Call this after `begin`. The host of a database exists before that, and other processes may share it. */
+  copyInitialFiles(): void {
+    for (const volume of this.#volumes.values()) volume.copyFrom(this.#ofTest);
+  }
+
   /** Call this after `begin`, which may create the folders. */
   checkSharedFolders(): void {
     const { sharedFolders, processes = {} } = this.#options;

@@ -3,7 +3,7 @@ import { Tree } from "./tree.ts";
 
 /** The private files of one host. They outlive its crashes, and end with the run. */
 export class Volume {
-  readonly tree: Tree;
+  tree: Tree = new Tree();
   readonly journal: Journal;
   /** The pids of the lives that run on its host now. */
   readonly pids: Set<number> = new Set();
@@ -13,10 +13,15 @@ export class Volume {
 
   /** @param image - it begins with a durable copy of these files. */
   constructor(host: number, nowMs: () => number, image?: Volume) {
-    this.tree = image?.tree.copy() ?? new Tree();
     this.journal = new Journal(nowMs);
     this.#host = host;
-    if (image !== undefined) this.#inodes = image.#inodes;
+    if (image !== undefined) this.copyFrom(image);
+  }
+
+  /** Replaces its files with a durable copy of others. No life may have used them yet. */
+  copyFrom(image: Volume): void {
+    this.tree = image.tree.copy();
+    this.#inodes = image.#inodes;
   }
 
   nextInodeNumber(): number {

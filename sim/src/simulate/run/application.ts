@@ -111,6 +111,7 @@ export class Application {
     this.lives.startDatabases();
     await first.perform((...values) => begin?.(...values));
     this.#stage.files.checkSharedFolders();
+    this.#stage.files.copyInitialFiles();
     await this.#runLoad();
     await this.nodes.upgrade?.awaitActivation(this.nodes.cluster);
     await this.#run.world.sleep(1000 * settleSeconds);
