@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { MemoryDisk } from "@quorate/log";
 import { type DurableRecord, MAJORITY, type Members } from "@quorate/paxos";
-import { CLUSTER } from "../../../sim/src/campaign/facts/config.ts";
+import { CLUSTER } from "../../../sim/src/world/facts/config.ts";
 import { copyDisk, type DiskCopy, findOutdatedGroups, isKnownAsOld } from "../../../sim/src/world/disk-copy.ts";
 import { accepted, FORMED, Process, promised, SMALL } from "../../log/wal/logs.ts";
 
