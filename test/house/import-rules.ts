@@ -207,6 +207,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/etcd/node",
       "@quorate/io",
       "@quorate/io/json",
+      "@quorate/io/tagged-json",
       "@quorate/keyed",
       "@quorate/kv",
       "@quorate/lock",

@@ -1,4 +1,7 @@
-/** Values as JSON that an operator can read and edit. A value that JSON lacks is an object such as `{"$date":…}`. */
+/**
+ * Values as JSON that an operator can read and edit. A value that JSON lacks is an object such as `{"$date":…}`.
+ * The live page imports this file, so it must run in a browser.
+ */
 import { encodeWithMaps, isPersistentMap, type PersistentMap } from "@quorate/base";
 import { escapeControls } from "./terminal-text.ts";
 
@@ -26,10 +29,10 @@ export function toTaggedJson(whole: unknown, tags: readonly Tag[], showMap?: (ma
     if (value instanceof Date) return { $date: value.toISOString() };
     if (value instanceof Set) return { $set: [...value].map(convert) };
     if (value instanceof Map) return { $map: [...value].map(convert) };
-    if (value instanceof Uint8Array) return { $bytes: Buffer.from(value).toString("base64") };
+    if (value instanceof Uint8Array) return { $bytes: value.toBase64() };
     if (value !== undefined && Object.getPrototypeOf(value) === Object.prototype && tagOf(value, tags) === undefined)
       return mapFields(value, convert);
-    if (!isPersistentMap(value)) return { $cbor: Buffer.from(encodeWithMaps(value)).toString("base64") };
+    if (!isPersistentMap(value)) return { $cbor: encodeWithMaps(value).toBase64() };
     const map = value as unknown as PersistentMap;
     return { $persistentMap: showMap === undefined ? [...map].map(convert) : showMap(map) };
   };

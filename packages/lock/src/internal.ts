@@ -32,7 +32,7 @@ export { isClaimWatch } from "./machine/query.ts";
 export type { ClaimStatus } from "./machine/status.ts";
 export { interruptHolder, JEOPARDY_FRACTION } from "./client/held-lock.ts";
 export { isCountedLock, LOCK_WAIT_BOUNDS_MS, LockCounts } from "./machine/counts.ts";
-export { countingLockMachine } from "./machine/machine.ts";
+export { countingLockMachine, countLocksOf } from "./machine/machine.ts";
 export { LEASE_CLAIM } from "./machine/claim.ts";
 export {
   DELAY_MS_MAX,

@@ -21,18 +21,7 @@ export { keyspaceRoutes } from "./keyspace-router.ts";
 export { joinNodeIds, parseNodeIds } from "./node-ids.ts";
 export { isTransient, pauseAfter } from "./recipes/holding.ts";
 export { checkPeriod, PERIOD_MS_MIN, RUNS_PREFIX } from "./recipes/period.ts";
-export {
-  LIVE_PATH,
-  type LiveClaim,
-  type LiveData,
-  type LiveKey,
-  type LiveLock,
-  type LiveReplica,
-  type LiveSession,
-  type LiveSites,
-  type LiveSlot,
-  type LiveTables,
-} from "./live-data.ts";
+export { LIVE_PATH, type LiveData, type LiveReplica, type LiveSites, type LiveSlot } from "./live-data.ts";
 export { createProvingDial } from "./proving-dial.ts";
 export { actor, type ActorDefinition, ACTORS_MACHINE, actorsMachine, type Send } from "@quorate/actor";
 export {

@@ -1,5 +1,4 @@
 import type { ReplicaReport } from "@quorate/client";
-import type { ClaimState } from "@quorate/lock";
 
 /** Path at which the live page reads the state of a node, as JSON. */
 export const LIVE_PATH = "/live.json";
@@ -16,8 +15,13 @@ export interface LiveData {
   readonly report: ReplicaReport;
   /** The last slots that the node voted for, in slot order. */
   readonly slots: readonly LiveSlot[];
-  /** Null while the replica cannot be read, for example while the node starts. */
-  readonly tables: LiveTables | null;
+  /**
+   * The present log time of the main group, which goes on while nobody writes. This and `lockCount` are absent while
+   * the replica cannot be read, and on nodes of the last release.
+   */
+  readonly logTimeMs?: number;
+  /** Number of locks that are not free. A client can learn it only by listing them all. */
+  readonly lockCount?: number;
   /** The replicas of this node. The list is empty if the cluster has only the main group. */
   readonly replicas: readonly LiveReplica[];
   readonly ranges: LiveRanges;
@@ -84,60 +88,4 @@ export interface LiveSlot {
   readonly words: string;
   /** Size of the entry. */
   readonly bytes: number;
-}
-
-/** The keys, locks and sessions in the state of one node. */
-export interface LiveTables {
-  /** The keys that changed last, newest first. */
-  readonly keys: readonly LiveKey[];
-  /** Locks that are not free, sorted by name. */
-  readonly locks: readonly LiveLock[];
-  /** The newest sessions, newest first. */
-  readonly sessions: readonly LiveSession[];
-  /** Number of all sessions, at most `SESSION_LIST_MAX`. */
-  readonly sessionCount: number;
-}
-
-/** A key that changed. */
-export interface LiveKey {
-  readonly key: string;
-  /** The beginning of its value; null if the key was deleted. */
-  readonly value: string | null;
-  readonly revision: number;
-}
-
-/** A lock with its holders and waiters. */
-export interface LiveLock {
-  readonly name: string;
-  /** Holders first, then waiters in the order of the queue. */
-  readonly claims: readonly LiveClaim[];
-  /** Number of further claims, which are not in `claims`. */
-  readonly more: number;
-}
-
-/** The claim of one client on a lock: it holds the lock or waits for it. */
-export interface LiveClaim {
-  /** The client's name, usually `host:pid`. */
-  readonly owner: string;
-  readonly state: ClaimState;
-  /** Fencing token; 0 while the client waits. */
-  readonly token: number;
-  /** Milliseconds until the claim would end if its client sent nothing from now on. */
-  readonly leftMs: number;
-  /** Present if the claim belongs to no session. `leftMs` is then the time until its deadline. */
-  readonly isLease?: true;
-  /** Milliseconds until the log ends the claim because of `holdMsMax`; absent without that limit. */
-  readonly deadlineInMs?: number;
-}
-
-/** A client's session. */
-export interface LiveSession {
-  readonly id: number;
-  /**
-   * The client's name; empty if it is not known. It is known only if the client holds or waits for
-   * one of the listed locks.
-   */
-  readonly owner: string;
-  /** Milliseconds until the session would end if its client sent nothing from now on. */
-  readonly leftMs: number;
 }

@@ -4,6 +4,7 @@ import { aboutOf, listEffects, nameEnds, queryCode } from "@quorate/cluster";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { isTransient, listJobs, listQueues, retryJob, TABLE_KEYSPACES, UntypedRooms } from "@quorate/sdk";
 import type { Quorate } from "@quorate/sdk/browser";
+import { Control, createMessage, explain } from "./control.ts";
 import { button, byId, element, row, setChildren, setText } from "./dom.ts";
 import type { ObservedCluster } from "./observed.ts";
 
@@ -21,8 +22,6 @@ const HEALTH = [
 type Count = (typeof HEALTH)[number][0] | "effectsPending";
 
 interface Actions {
-  /** Shows the error of `work`. */
-  readonly attempt: (work: () => Promise<unknown>) => Promise<void>;
   readonly openRoom: (machine: string, key: string) => void;
   readonly offerTables: (names: readonly string[]) => void;
   readonly openTenant: (table: string, tenant: string) => void;
@@ -32,6 +31,8 @@ interface Actions {
 export class AppPanel {
   readonly #quorate: Quorate;
   readonly #actions: Actions;
+  /** By queue and id of a listed job. A button keeps its message when the list changes. */
+  #retries = new Map<string, Node>();
   #dueMs = 0;
 
   constructor(quorate: Quorate, actions: Actions) {
@@ -60,7 +61,7 @@ export class AppPanel {
     ]);
     // The top of the page reports outages.
     const failure = results.find((each) => each.status === "rejected" && !isTransient(each.reason));
-    setText(byId("app-problem"), failure?.status === "rejected" ? String(failure.reason) : "");
+    setText(byId("app-problem"), failure?.status === "rejected" ? explain(failure.reason) : "");
     const section = byId("app-section");
     section.hidden = failure === undefined && section.querySelector("tbody tr") === null;
   }
@@ -110,10 +111,16 @@ export class AppPanel {
         failed === 0 ? [] : (await take(listJobs(kv, name, true, LIMIT), ITEMS_MAX)).map((job) => ({ name, ...job })),
       ),
     );
-    fill("app-failed", failedJobs.flat(), ({ name, id, data, error }) => {
-      const retry = (): void => void this.#actions.attempt(() => retryJob(kv, name, id, LIMIT));
-      return row(element("span", {}, `${name} ${id} `, button("Retry", retry)), data, error);
-    });
+    const jobs = failedJobs.flat().map((job) => ({ ...job, title: `${job.name} ${job.id}` }));
+    this.#retries = new Map(
+      jobs.map(({ title, name, id }) => [
+        title,
+        this.#retries.get(title) ?? createRetry(() => retryJob(kv, name, id, LIMIT)),
+      ]),
+    );
+    fill("app-failed", jobs, ({ title, data, error }) =>
+      row(element("div", {}, `${title} `, this.#retries.get(title)!), data, error),
+    );
   }
 
   async #showEffects(pending: number): Promise<void> {
@@ -128,6 +135,14 @@ export class AppPanel {
     setText(byId("app-pending"), `Waiting effects (${Math.max(pending, rows.length)})`);
     fill("app-effects", rows, (cells) => row(...cells));
   }
+}
+
+function createRetry(retry: () => Promise<unknown>): Node {
+  const made = element("button", { class: "room" }, "Retry");
+  const message = createMessage();
+  const work = (): Promise<string> => retry().then(() => "Queued again.");
+  new Control({ button: made, message, progress: "Retrying …", work }).offer(true);
+  return element("span", {}, made, message);
 }
 
 /** A group without a quorum must not hide the effects that wait for it in other groups. */

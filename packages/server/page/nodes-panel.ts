@@ -1,5 +1,6 @@
 import { nameNodes, showBytes } from "@quorate/base";
 import type { LiveSlot } from "@quorate/sdk";
+import { Control, createMessage } from "./control.ts";
 import { byId, element, setText } from "./dom.ts";
 import type { ObservedCluster, ObservedNode, ProcessState } from "./observed.ts";
 
@@ -15,14 +16,14 @@ const narrowScreenQuery = matchMedia("(max-width: 720px)");
 const BYTES_PER_MIB = 2 ** 20;
 
 /** Performs the action of a clicked button, such as `lead` or `kill`, on a node. */
-export type PerformAction = (action: string, node: number) => void;
+export type PerformAction = (action: string, node: number) => Promise<void>;
 
 interface Card {
   readonly role: HTMLElement;
   readonly facts: HTMLElement;
   readonly strip: HTMLElement;
   readonly cells: readonly HTMLElement[];
-  readonly buttons: ReadonlyMap<string, HTMLButtonElement>;
+  readonly buttons: readonly { readonly action: string; readonly button: HTMLElement; readonly control: Control }[];
 }
 
 /** The actions of `quorate up` that are possible in each state of a node's process. */
@@ -33,14 +34,16 @@ const ACTIONS_BY_STATE: Readonly<Record<ProcessState, readonly string[]>> = {
   ended: ["restart"],
 };
 
-const BUTTONS: readonly (readonly [action: string, label: string, title: string])[] = [
-  ["lead", "Make it lead", "The present leader hands over"],
-  ["kill", "Kill", "End the process at once, as kill -9 does"],
-  ["freeze", "Freeze", "Stop the process where it stands; it keeps its connections"],
-  ["resume", "Thaw", "Let the frozen process go on"],
-  ["cut-off", "Cut off", "Break its connections to the other nodes"],
-  ["reconnect", "Reconnect", "Let it reach the other nodes again"],
-  ["restart", "Restart", "Start the process again, with its data"],
+const WORDS_BY_STATE = { ended: "is dead", frozen: "is frozen", "cut-off": "is cut off" } as const;
+
+const BUTTONS: readonly (readonly [action: string, label: string, progress: string, title: string])[] = [
+  ["lead", "Make it lead", "Handing over …", "The present leader hands over"],
+  ["kill", "Kill", "Killing …", "End the process at once, as kill -9 does"],
+  ["restart", "Restart", "Starting …", "Start the process again, with its data"],
+  ["freeze", "Freeze", "Freezing …", "Stop the process where it stands; it keeps its connections"],
+  ["resume", "Thaw", "Thawing …", "Let the frozen process go on"],
+  ["cut-off", "Cut off", "Cutting off …", "Break its connections to the other nodes"],
+  ["reconnect", "Reconnect", "Reconnecting …", "Let it reach the other nodes again"],
 ];
 
 /**
@@ -133,21 +136,20 @@ export class NodesPanel {
     const facts = element("span", { class: "facts" });
     const cells = Array.from({ length: CELLS }, () => element("i", { class: "cell" }));
     const strip = element("div", { class: "strip", role: "img" }, ...cells);
-    const buttons = new Map(
-      BUTTONS.map(([action, label, title]) => {
-        const button = element("button", { title, "aria-label": `${label}: node ${id}`, "data-action": action }, label);
-        button.addEventListener("click", () => this.#act(action, id));
-        return [action, button];
-      }),
-    );
+    const message = createMessage();
+    const buttons = BUTTONS.map(([action, label, progress, title]) => {
+      const button = element("button", { title, "aria-label": `${label}: node ${id}`, "data-action": action }, label);
+      return { action, button, control: new Control({ button, message, progress, work: () => this.#act(action, id) }) };
+    });
     const heading = element("div", { class: "who" }, element("h3", {}, `Node ${id}`), role);
-    const footer = element("div", { class: "line" }, facts, element("span", { class: "actions" }, ...buttons.values()));
+    const actions = element("span", { class: "actions" }, ...buttons.map(({ button }) => button));
+    const footer = element("div", { class: "controls" }, actions, message);
     const card = element("article", {
       class: "node",
       "data-leader": String(((id - 1) % 5) + 1),
       "data-node": String(id),
     });
-    card.append(heading, element("div", {}, strip, footer));
+    card.append(heading, element("div", {}, strip, facts, footer));
     byId("nodes").append(card);
     return { role, facts, strip, cells, buttons };
   }
@@ -192,28 +194,30 @@ export function contentOf({ words, bytes }: LiveSlot): string {
   return words === "" ? showBytes(bytes) : words;
 }
 
+function describeRole(node: ObservedNode, cluster: ObservedCluster): readonly [words: string, mood: string] {
+  const { id, report, refusesToken } = node;
+  const state = cluster.processes?.[id] ?? "runs";
+  if (state !== "runs") return [WORDS_BY_STATE[state], "bad"];
+  if (report === null) return [refusesToken === true ? "refuses the token" : "does not answer", "bad"];
+  if (cluster.leader === node) return ["leads", "leads"];
+  if (report.role !== "follower" && report.role !== "leader") return [report.role ?? report.state, ""];
+  return [cluster.leader === null ? "has no leader" : "follows", ""];
+}
+
+function describeLag({ slotsBehind }: ObservedNode): string {
+  if (slotsBehind === undefined) return "";
+  if (slotsBehind === 0) return " · up to date";
+  return ` · ${slotsBehind.toLocaleString("en")} ${slotsBehind === 1 ? "slot" : "slots"} behind`;
+}
+
 function showFacts({ role, facts }: Card, node: ObservedNode, cluster: ObservedCluster): void {
   const { report } = node;
-  const state = cluster.processes?.[node.id];
-  const leader = cluster.leader;
-  const isLeader = leader === node;
-  const [words, mood] =
-    state === "ended" || state === "frozen"
-      ? [state === "ended" ? "is dead" : "is frozen", "bad"]
-      : state === "cut-off"
-        ? ["is cut off", "bad"]
-        : report === null
-          ? ["does not answer", "bad"]
-          : isLeader
-            ? ["leads", "leads"]
-            : [report.role === "follower" || report.role === "leader" ? "follows" : (report.role ?? report.state), ""];
+  const [words, mood] = describeRole(node, cluster);
   setText(role, words);
   role.dataset["mood"] = mood;
-  if (report === null || state === "ended") return setText(facts, "");
-  const slotsBehind = Math.max(0, Number(leader?.report?.chosen ?? 0) - Number(report.applied ?? 0));
-  const lag = isLeader
-    ? ""
-    : ` · ${slotsBehind <= 3 ? "up to date" : `${slotsBehind.toLocaleString("en")} slots behind`}`;
+  const state = cluster.processes?.[node.id];
+  if (report === null || state === "ended" || state === "frozen") return setText(facts, "");
+  const lag = mood === "leads" ? "" : describeLag(node);
   const { logDiskBytes, dataBytes = 0, cacheBytes = 0 } = report;
   const data = `${showBytes(logDiskBytes + dataBytes)} on disk${cacheBytes < BYTES_PER_MIB ? "" : `, ${showBytes(cacheBytes)} cached`}`;
   const etcd = report.etcdClients === undefined ? "" : ` · etcd clients: ${report.etcdClients}`;
@@ -226,15 +230,9 @@ function showFacts({ role, facts }: Card, node: ObservedNode, cluster: ObservedC
 function showButtons({ buttons }: Card, node: ObservedNode, cluster: ObservedCluster): void {
   const state = cluster.processes?.[node.id];
   const possible = state === undefined ? [] : ACTIONS_BY_STATE[state];
-  const focused = [...buttons.values()].find((button) => button === document.activeElement);
-  for (const [action, button] of buttons) {
-    const isLead = action === "lead";
-    const isShown = isLead
-      ? node.report?.role === "follower" && (state ?? "runs") === "runs"
-      : possible.includes(action);
-    if (button.hidden === isShown) button.hidden = !isShown;
+  const canLead = node.report?.role === "follower" && (state ?? "runs") === "runs";
+  for (const { action, button, control } of buttons) {
+    button.hidden = action !== "lead" && !cluster.isFromUp;
+    control.offer(action === "lead" ? canLead : possible.includes(action));
   }
-  // The focused button may have disappeared: after "Kill", only "Restart" is left. Keep the
-  // keyboard focus at this node.
-  if (focused?.hidden === true) buttons.get(possible[0] ?? "")?.focus();
 }

@@ -5,9 +5,9 @@ import {
   type LiveReplica,
   type LiveSites,
   type LiveSlot,
-  type LiveTables,
 } from "@quorate/sdk";
 import type { ReplicaReport } from "@quorate/sdk/browser";
+import { LagMeter } from "./lag.ts";
 
 /** What this page knows about one node. */
 export interface ObservedNode {
@@ -20,7 +20,13 @@ export interface ObservedNode {
   /** The last slots of the node's log, by number. */
   slots: ReadonlyMap<number, LiveSlot>;
   slotLast: number;
-  tables: LiveTables | null;
+  /** Undefined until the page can tell. */
+  slotsBehind?: number | undefined;
+  /** Whether the node has refused the token of the last request. */
+  refusesToken?: boolean;
+  /** See `LiveData`. */
+  logTimeMs?: number | undefined;
+  lockCount?: number | undefined;
   /** The replicas of the node; none if the cluster has only one group. */
   replicas: readonly LiveReplica[];
   ranges?: LiveRanges | undefined;
@@ -70,12 +76,15 @@ export class ObservedCluster {
   readonly #dueMs = new Map<number, number>();
   /** When the page started or resumed its requests to the nodes; null while they are paused. */
   #resumedMs: number | null = null;
+  /** Counts the actions that have ended. A list of processes that was requested before one is out of date. */
+  #actionCount = 0;
+  readonly #lag = new LagMeter();
   readonly #token: string;
 
   /** @param first - the first state that the node at `endpoint` sent. */
   constructor(endpoint: string, token: string, first: LiveData) {
     this.#token = token;
-    this.#storeState(first, endpoint);
+    this.#storeState(first, endpoint, performance.now());
   }
 
   /** The node that leads, according to the reports of all nodes; `null` if there is none. */
@@ -92,13 +101,26 @@ export class ObservedCluster {
     return this.#hasSites;
   }
 
-  /**
-   * The keys, locks and sessions of the node with the highest revision; `null` if no node answers.
-   */
-  get tables(): LiveTables | null {
-    const answering = [...this.nodes.values()].filter(({ report, tables }) => report !== null && tables !== null);
-    answering.sort((one, other) => Number(other.report!.revision) - Number(one.report!.revision));
-    return answering[0]?.tables ?? null;
+  /** Whether `quorate up` has started the cluster. `processes` says whether it still answers. */
+  get isFromUp(): boolean {
+    return this.#controlUrl !== "";
+  }
+
+  /** Whether the page knows nothing, because its token was revoked or is no longer an administrator's. */
+  get refusesToken(): boolean {
+    const nodes = [...this.nodes.values()];
+    return nodes.some(({ refusesToken }) => refusesToken) && nodes.every(({ report }) => report === null);
+  }
+
+  /** The node from which to read the state: the leader, or else the one that has applied most. Null if none can answer. */
+  get source(): ObservedNode | null {
+    const serving = [...this.nodes.values()].filter(({ id, report }) => {
+      const state = this.processes?.[id];
+      return report?.applied !== undefined && state !== "ended" && state !== "frozen";
+    });
+    serving.sort((one, other) => Number(other.report!.revision) - Number(one.report!.revision));
+    const { leader } = this;
+    return serving.find((node) => node === leader) ?? serving[0] ?? null;
   }
 
   /** Resolves once the other nodes have answered or count as silent. Before, they would seem to be missing. */
@@ -134,15 +156,18 @@ export class ObservedCluster {
     this.#dueMs.set(node.id, Infinity);
     try {
       const state = await readNode(node.endpoint, this.#token);
-      if (state !== null) this.#storeState(state, node.endpoint);
+      node.refusesToken = state === null;
+      if (state !== null) this.#storeState(state, node.endpoint, nowMs);
     } catch {
-      // Ignore the error. `refresh` sends the next request, and marks the node if it stays silent.
+      // `refresh` sends the next request, and marks the node if it stays silent.
+      node.refusesToken = false;
     } finally {
       this.#dueMs.set(node.id, nowMs + POLL_MS);
     }
   }
 
-  #storeState({ control, endpoints, report, slots, tables, replicas, ranges }: LiveData, endpoint: string): void {
+  #storeState(state: LiveData, endpoint: string, askedMs: number): void {
+    const { control, endpoints, report, slots, replicas, ranges } = state;
     if (control !== "") this.#controlUrl = control;
     const node = this.#findOrAddNode(report.node, endpoint);
     node.report = report;
@@ -150,7 +175,9 @@ export class ObservedCluster {
     node.heardMs = performance.now();
     node.slots = new Map(slots.map((slot) => [slot.slot, slot]));
     node.slotLast = slots.at(-1)?.slot ?? 0;
-    node.tables = tables;
+    node.slotsBehind = this.#lag.measure(report, askedMs, node.heardMs) ?? undefined;
+    node.logTimeMs = state.logTimeMs;
+    node.lockCount = state.lockCount;
     node.replicas = replicas;
     node.ranges = ranges;
     for (const [id, address] of Object.entries(endpoints)) {
@@ -163,7 +190,7 @@ export class ObservedCluster {
   #findOrAddNode(id: number, endpoint: string): ObservedNode {
     const existingNode = this.nodes.get(id);
     if (existingNode !== undefined) return existingNode;
-    const node = { id, endpoint, report: null, heardMs: 0, slots: new Map(), slotLast: 0, tables: null, replicas: [] };
+    const node = { id, endpoint, report: null, heardMs: 0, slots: new Map(), slotLast: 0, replicas: [] };
     this.nodes.set(id, node);
     return node;
   }
@@ -175,8 +202,11 @@ export class ObservedCluster {
     try {
       const read = async (path: string): Promise<unknown> =>
         (await fetch(this.#controlUrl + path, { signal: AbortSignal.timeout(SILENT_AFTER_MS) })).json();
-      this.processes = (await read("")) as Readonly<Record<number, ProcessState>>;
-      if (this.hasSites) this.upSites = (await read("/sites")) as LiveSites;
+      const actionCount = this.#actionCount;
+      const [processes, upSites] = await Promise.all([read(""), this.hasSites ? read("/sites") : null]);
+      if (actionCount !== this.#actionCount) return;
+      this.processes = processes as Readonly<Record<number, ProcessState>>;
+      this.upSites = upSites as LiveSites | null;
     } catch {
       this.processes = null;
       this.upSites = null;
@@ -185,7 +215,11 @@ export class ObservedCluster {
 
   /** Asks `quorate up` to perform an action, such as `kill` or `restart`, on a node, a site or a link. */
   async control(action: string, target: number | string): Promise<void> {
-    const response = await fetch(`${this.#controlUrl}/${action}/${target}`, { method: "POST" });
+    const response = await fetch(`${this.#controlUrl}/${action}/${target}`, { method: "POST" }).catch((cause) => {
+      throw new Error("quorate up does not answer. Start it again.", { cause });
+    });
     if (!response.ok) throw new Error(((await response.json()) as { error: string }).error);
+    this.#actionCount += 1;
+    await this.#readProcesses();
   }
 }

@@ -1,6 +1,6 @@
-import { reasonOf } from "@quorate/base";
 import { decodeRecord, fieldOf, keyOfRecord, type KeyspacePage, RECORDS, type Row, TABLE_KEYSPACES } from "@quorate/kv";
 import type { Quorate } from "@quorate/sdk/browser";
+import { explain } from "./control.ts";
 import { button, byId, element, row, setChildren, setText } from "./dom.ts";
 import { showInLine, showWhole } from "./show-value.ts";
 
@@ -80,7 +80,7 @@ export class RecordsPanel {
       const page = await keyspace.range({ prefix: RECORDS }, { ...PAGE, after: place.cursors.at(-1) ?? "" });
       if (place === this.#place) this.#show(place, page);
     } catch (error) {
-      if (place === this.#place) setText(byId("records-status"), reasonOf(error));
+      if (place === this.#place) setText(byId("records-status"), explain(error));
     }
     if (place === this.#place) this.#dueMs = performance.now() + PAUSE_MS;
   }

@@ -3,6 +3,7 @@ import { catalogMachine } from "@quorate/catalog";
 import { highest, type Ranking } from "@quorate/keyed";
 import { isTransient, UntypedRooms } from "@quorate/sdk";
 import type { Quorate } from "@quorate/sdk/browser";
+import { explain, say } from "./control.ts";
 import { byId, element, row, setChildren, setText } from "./dom.ts";
 import { showWhole } from "./show-value.ts";
 
@@ -28,17 +29,15 @@ interface GroupRanks {
 /** Shows the busiest and the largest rooms of one keyed machine, and the state of one room. */
 export class RoomsPanel {
   readonly #quorate: Quorate;
-  readonly #attempt: (work: () => Promise<unknown>) => Promise<void>;
   readonly #machine = byId<HTMLSelectElement>("room-machine");
   readonly #key = byId<HTMLInputElement>("room-key");
+  readonly #message = byId("room-message");
   #groups = new Map<number, GroupRanks>();
   #watch = new AbortController();
   #dueMs = 0;
 
-  /** @param attempt - shows the error of `work`. */
-  constructor(quorate: Quorate, attempt: (work: () => Promise<unknown>) => Promise<void>) {
+  constructor(quorate: Quorate) {
     this.#quorate = quorate;
-    this.#attempt = attempt;
     this.#machine.addEventListener("change", () => this.#forget());
     byId("room").addEventListener("submit", (event) => {
       event.preventDefault();
@@ -58,6 +57,7 @@ export class RoomsPanel {
     this.#groups = new Map();
     this.#watch.abort();
     setText(byId("room-state"), "");
+    say(this.#message, "");
   }
 
   /** Begins a reading if one is due. */
@@ -116,18 +116,21 @@ export class RoomsPanel {
     this.#key.value = key;
     this.#watch.abort();
     const { signal } = (this.#watch = new AbortController());
-    const { rooms } = new UntypedRooms(this.#quorate.client, this.#machine.value);
     setText(byId("room-state"), "");
-    void this.#attempt(async () => {
-      try {
-        for await (const state of rooms.at(key).watch({ signal })) {
-          if (!signal.aborted) setText(byId("room-state"), showWhole(state, "quorate room get"));
-          await new Promise((resolve) => setTimeout(resolve, DRAW_MS));
-        }
-      } catch (error) {
-        if (!signal.aborted) throw error;
-      }
+    say(this.#message, "Reading …");
+    this.#follow(key, signal).catch((error: unknown) => {
+      if (!signal.aborted) say(this.#message, explain(error), "bad");
     });
+  }
+
+  async #follow(key: string, signal: AbortSignal): Promise<void> {
+    const { rooms } = new UntypedRooms(this.#quorate.client, this.#machine.value);
+    for await (const state of rooms.at(key).watch({ signal })) {
+      if (signal.aborted) return;
+      say(this.#message, "");
+      setText(byId("room-state"), showWhole(state, "quorate room get"));
+      await new Promise((resolve) => setTimeout(resolve, DRAW_MS));
+    }
   }
 }
 

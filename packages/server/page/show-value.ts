@@ -5,7 +5,11 @@ const WHOLE_LENGTH_MAX = 20_000;
 
 /** @param command - shows a value that is too long for the page. */
 export function showWhole(value: unknown, command: string): string {
-  const text = JSON.stringify(value, replaceSpecial, 2);
+  return cutText(JSON.stringify(value, replaceSpecial, 2), command);
+}
+
+/** @param command - shows the whole text. */
+export function cutText(text: string, command: string): string {
   return text.length > WHOLE_LENGTH_MAX ? `${text.slice(0, WHOLE_LENGTH_MAX)}\n… (cut; see ${command})` : text;
 }
 

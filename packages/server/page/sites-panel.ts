@@ -1,5 +1,6 @@
 import { showDuration } from "@quorate/base";
 import { describeLoss, type SiteState, type SiteStatus } from "@quorate/placement";
+import { Control, createMessage } from "./control.ts";
 import { byId, element, setChildren, setText } from "./dom.ts";
 import type { ObservedCluster } from "./observed.ts";
 import { isLost, isWorking } from "./sites-verdict.ts";
@@ -8,16 +9,26 @@ import { isLost, isWorking } from "./sites-verdict.ts";
 const ARBITER = "arbiter";
 
 /** Lets `quorate up` perform an action on a site, or on the link between two. */
-type Control = (action: string, target: string) => Promise<void>;
+type PerformAction = (action: string, target: string) => Promise<void>;
 
-type Button = readonly [action: string, label: string];
+const BUTTONS = {
+  "kill-site": ["Kill the site", "Killing …"],
+  "restart-site": ["Restart", "Starting …"],
+  "switch-over": ["Switch over", "Switching over …"],
+  "fail-over": ["Fail over", "Failing over …"],
+  rejoin: ["Rejoin", "Rejoining …"],
+  cut: ["Cut", "Cutting …"],
+  mend: ["Mend", "Mending …"],
+} as const;
+
+type Action = keyof typeof BUTTONS;
 
 /** What a card or a link shows. Its element stays the same, so that buttons keep the focus. */
 interface Shown {
   readonly mood: "" | "good" | "bad";
   readonly state: string;
-  /** None if the page cannot control the processes. */
-  readonly buttons: readonly Button[];
+  /** The buttons that can be used now. */
+  readonly buttons: readonly Action[];
 }
 
 interface Card extends Shown {
@@ -34,12 +45,13 @@ interface Link extends Shown {
 
 /** Shows a card for each site, and below them a line for each link. */
 export class SitesPanel {
-  readonly #control: Control;
+  readonly #act: PerformAction;
+  readonly #controls = new WeakMap<Element, Control>();
   /** By site. `quorate up` numbers the nodes in the order in which the user has named the sites. */
   readonly #firstNodes = new Map<string, number>();
 
-  constructor(control: Control) {
-    this.#control = control;
+  constructor(act: PerformAction) {
+    this.#act = act;
   }
 
   show(cluster: ObservedCluster, status: SiteStatus | null): void {
@@ -57,20 +69,23 @@ export class SitesPanel {
     const links = linksOf(cluster, status, names);
     const grid = byId("sites");
     grid.style.setProperty("--sites", `${names.length}`);
-    setChildren(grid, names, () => [
-      ...names.map((name) => this.#createCard(name)),
+    grid.classList.toggle("read-only", !cluster.isFromUp);
+    setChildren(grid, [names, standby === undefined], () => [
+      ...names.map((name) => this.#createCard(name, standby !== undefined && name !== ARBITER)),
       ...placeLinks(links).map(([link, row]) => this.#createLink(link, row, names)),
     ]);
-    for (const [index, shown] of [...cards, ...links].entries()) update(grid.children[index] as HTMLElement, shown);
+    for (const [index, shown] of [...cards, ...links].entries())
+      this.#update(grid.children[index] as HTMLElement, shown);
     for (const [index, card] of cards.entries()) showCard(grid.children[index] as HTMLElement, card);
     setText(byId("sites-settings"), describeSettings(status));
   }
 
-  #createCard(name: string): HTMLElement {
+  #createCard(name: string, canTakeOver: boolean): HTMLElement {
     const heading = element("div", { class: "who" }, element("h3", {}, name), element("span", { class: "state" }));
-    const actions = element("span", { class: "actions" }, this.#createButton(name), this.#createButton(name));
-    const footer = element("div", { class: "line" }, element("span", { class: "chips" }), actions);
-    return element("article", { class: "site", "data-site": name }, heading, element("ul"), footer);
+    const takeOver: readonly Action[] = canTakeOver ? ["switch-over", "fail-over", "rejoin"] : [];
+    const controls = this.#createControls(name, ["kill-site", "restart-site", ...takeOver]);
+    const chips = element("span", { class: "chips" });
+    return element("article", { class: "site", "data-site": name }, heading, chips, controls, element("ul"));
   }
 
   #createLink({ from, to }: Link, row: number, names: readonly string[]): HTMLElement {
@@ -78,37 +93,33 @@ export class SitesPanel {
     const ends = element("span", { class: "ends" }, `${names[from]} – ${names[to]}`);
     const label = element(
       "div",
-      { class: "actions" },
+      { class: "label" },
       ends,
       element("span", { class: "state" }),
-      this.#createButton(target),
+      this.#createControls(target, ["cut", "mend"]),
     );
     const link = element("div", { class: "link", "data-link": target }, label);
     for (const [name, value] of Object.entries({ from, to, row })) link.style.setProperty(`--${name}`, `${value}`);
     return link;
   }
 
-  #createButton(target: string): HTMLElement {
-    const button = element("button", { "data-target": target.replace(",", " to ") });
-    button.addEventListener("click", () => {
-      // A switchover takes seconds. `disabled` would take away the focus.
-      if (button.ariaDisabled === "true") return;
-      button.ariaDisabled = "true";
-      void this.#control(button.dataset["action"]!, target).finally(() => (button.ariaDisabled = null));
+  #createControls(target: string, actions: readonly Action[]): HTMLElement {
+    const message = createMessage();
+    const buttons = actions.map((action) => {
+      const [label, progress] = BUTTONS[action];
+      const name = `${label}: ${target.replace(",", " to ")}`;
+      const button = element("button", { "data-action": action, "aria-label": name }, label);
+      this.#controls.set(button, new Control({ button, message, progress, work: () => this.#act(action, target) }));
+      return button;
     });
-    return button;
+    return element("div", { class: "controls" }, element("span", { class: "actions" }, ...buttons), message);
   }
-}
 
-function update(target: HTMLElement, { mood, state, buttons }: Shown): void {
-  target.dataset["mood"] = mood;
-  setText(target.querySelector(".state")!, state);
-  for (const [index, button] of [...target.querySelectorAll("button")].entries()) {
-    const [action = "", label = ""] = buttons[index] ?? [];
-    button.hidden = action === "";
-    button.dataset["action"] = action;
-    button.ariaLabel = `${label}: ${button.dataset["target"]}`;
-    setText(button, label);
+  #update(target: HTMLElement, { mood, state, buttons }: Shown): void {
+    target.dataset["mood"] = mood;
+    setText(target.querySelector(".state")!, state);
+    for (const button of target.querySelectorAll("button"))
+      this.#controls.get(button)!.offer(buttons.includes(button.dataset["action"] as Action));
   }
 }
 
@@ -128,7 +139,7 @@ function cardOf(cluster: ObservedCluster, status: SiteStatus, site: SiteState): 
   const isDown = isLost(cluster, site);
   const isKilled = nodes.every((node) => processes?.[node] === "ended");
   const leadsMain = !isDown && nodes.includes(leader?.id ?? 0);
-  const power: Button = isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill the site"];
+  const power = isKilled ? "restart-site" : "kill-site";
   const role = roleOf(cluster, status, site);
   const groups = status.groups > 1 ? [`Leads ${leads} of ${status.groups} groups.`] : [];
   return {
@@ -159,7 +170,7 @@ function roleOf(
   const ifLost = hasLeaders ? [`If it is lost, ${describeLoss(own, status)}.`] : [];
   if (own.name === standby.primary) return { state: "primary", facts: ifLost, buttons: [] };
   if (!hasLeaders && sites.some((site) => site.name === standby.primary && isLost(cluster, site)))
-    return { state: "standby", facts: ["It hears no leader."], buttons: [["fail-over", "Fail over"]] };
+    return { state: "standby", facts: ["It hears no leader."], buttons: ["fail-over"] };
   const sync = standby.mode === "performance" ? "Follows asynchronously." : "In sync.";
   const trouble = groups.waiting ? "Writes wait for it." : groups["fallen-back"] ? "Out of sync." : "Not ready yet.";
   return {
@@ -169,7 +180,7 @@ function roleOf(
       lagMs === null ? "Lag: not known." : `Lag: ${showDuration(lagMs)}, ${lagEntries} entries.`,
       ...ifLost,
     ],
-    buttons: isReady ? [["switch-over", "Switch over"]] : [],
+    buttons: isReady ? ["switch-over"] : [],
   };
 }
 
@@ -182,7 +193,7 @@ function fencedCard({ processes }: ObservedCluster, name: string): Card {
     state: "is fenced",
     nodes: [],
     facts,
-    buttons: processes === null ? [] : [["rejoin", "Rejoin"]],
+    buttons: processes === null ? [] : ["rejoin"],
   };
 }
 
@@ -196,7 +207,7 @@ function arbiterCards({ upSites }: ObservedCluster): readonly Card[] {
       state: isKilled ? "is dead" : "works",
       nodes: [],
       facts: ["Keeps no data. It decides which site may go on alone."],
-      buttons: [isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill"]],
+      buttons: [isKilled ? "restart-site" : "kill-site"],
     },
   ];
 }
@@ -218,7 +229,7 @@ function linksOf({ upSites }: ObservedCluster, status: SiteStatus, names: readon
         to,
         mood: isCut || rttMs === null ? "bad" : "",
         state: isCut ? "is cut" : rttMs === null ? "no answer" : `${Math.round(rttMs)} ms`,
-        buttons: upSites === null ? [] : [isCut ? ["mend", "Mend"] : ["cut", "Cut"]],
+        buttons: upSites === null ? [] : [isCut ? "mend" : "cut"],
       };
     });
 }

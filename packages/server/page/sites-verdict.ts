@@ -8,7 +8,7 @@ import {
   type StandbyStatus,
 } from "@quorate/placement";
 import type { ObservedCluster } from "./observed.ts";
-import type { Verdict } from "./verdict.ts";
+import { adviseOnReturn, type Verdict } from "./verdict.ts";
 
 type Processes = Pick<ObservedCluster, "processes">;
 
@@ -31,7 +31,7 @@ export function judgeSites(
   if (status === null || status.sites.length === 0) return ofNodes;
   const { sites, links, now, standby } = status;
   const verdict = withProblems(ofNodes, standby?.risks.map(describeRisk) ?? []);
-  const advice = standby === undefined ? describeSurvival(status).join(" ") : adviseOnStandby(standby);
+  const advice = standby === undefined ? describeSurvival(status).join(" ") : adviseOnStandby(standby, sites, cluster);
   const lost = sites.filter((site) => isLost(cluster, site)).map(({ name }) => name);
   const cuts = links.filter((link) => link.rttMs === null && !link.sites.some((name) => lost.includes(name)));
   const troubles = [
@@ -64,13 +64,15 @@ function withProblems(verdict: Verdict, problems: readonly string[]): Verdict {
   return { ...verdict, mood, problems: [...verdict.problems, ...problems] };
 }
 
-function adviseOnStandby(status: StandbyStatus): string {
+function adviseOnStandby(status: StandbyStatus, sites: readonly SiteState[], { processes }: Processes): string {
   const { primary, standby, mode, arbiter, failoverAfterMs, groups } = status;
   if (groups.waiting !== undefined) return `They wait for ${standby}. To go on without it, run: quorate site fall-back`;
   if (groups["no-leader"] === undefined) return `If ${primary} is lost, ${describeFailover(status)}.`;
-  if (status.failover === "impossible")
-    return `Start ${primary} again. Too few nodes of ${standby} run for a failover.`;
+  const nodes = sites.find(({ name }) => name === primary)?.nodes ?? [];
+  const hasEnded = nodes.every((node) => (processes?.[node] ?? "ended") === "ended");
+  const remedy = hasEnded ? `Start ${primary} again` : adviseOnReturn(nodes, processes);
+  if (status.failover === "impossible") return `${remedy}. Too few nodes of ${standby} run for a failover.`;
   if (arbiter === "" || mode === "performance" || failoverAfterMs === 0)
-    return `Start ${primary} again, or fail over to ${standby}.`;
+    return `${remedy}, or fail over to ${standby}.`;
   return `If ${standby} was in sync and reaches the arbiter, it takes over after ${showDuration(failoverAfterMs)}.`;
 }

@@ -2,7 +2,7 @@ import { adviseOnFullDisk } from "@quorate/client";
 import { forecastMainGroup, type MainGroupForecast } from "@quorate/placement";
 import type { ReplicaReport } from "@quorate/sdk/browser";
 import { parseNodeIds } from "@quorate/sdk";
-import type { ObservedCluster } from "./observed.ts";
+import type { ObservedCluster, ProcessState } from "./observed.ts";
 
 /** The state of the cluster in one sentence, and what to do about it. */
 export interface Verdict {
@@ -15,8 +15,23 @@ export interface Verdict {
 
 const NUMBER_WORDS = ["No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"];
 
+export const TOKEN_REFUSED =
+  "The nodes refused that token: it is unknown, or it may not read this page. Make one with: quorate token add NAME --admin";
+
+/** What brings back a node in each state of its process. One that runs is still starting. */
+const REMEDIES: Readonly<Record<ProcessState, (nodes: string) => string>> = {
+  frozen: (nodes) => `thaw node ${nodes}`,
+  "cut-off": (nodes) => `reconnect node ${nodes}`,
+  ended: (nodes) => `start node ${nodes} again`,
+  runs: (nodes) => `wait for node ${nodes}`,
+};
+
 /** Derives the state of the cluster from the reports of its nodes. */
-export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "processes">): Verdict {
+export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "processes" | "refusesToken">): Verdict {
+  if (cluster.refusesToken) {
+    const advice = "It was revoked, or is no longer an administrator’s. Reload the page to enter another one.";
+    return { mood: "bad", sentence: "This token may not read the state of the nodes.", advice, problems: [] };
+  }
   const { leader } = cluster;
   const nodes = [...cluster.nodes.values()];
   const reports = nodes.flatMap(({ report }) => (report === null ? [] : [report]));
@@ -32,7 +47,7 @@ export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "proce
       problems.push(`Node ${node} runs, but its disk is not a member, so it has no vote. See: quorate status.`);
 
   if (forecast.spareNodes < 0 || leader === null || missing.includes(leader.id))
-    return { mood: "bad", ...explainStop(forecast, voters, missing), problems };
+    return { mood: "bad", ...explainStop(forecast, voters, missing, cluster.processes), problems };
   const isImpaired =
     forecast.members.some(({ obstacle }) => obstacle !== "none") ||
     running.some(({ unreachableNodes }) => parseNodeIds(unreachableNodes).some((peer) => members.includes(peer)));
@@ -58,6 +73,7 @@ function explainStop(
   { needed, spareNodes }: MainGroupForecast,
   voters: readonly number[],
   missing: readonly number[],
+  processes: ObservedCluster["processes"],
 ): Pick<Verdict, "sentence" | "advice"> {
   if (spareNodes >= 0)
     return {
@@ -73,8 +89,17 @@ function explainStop(
     };
   return {
     sentence: `Only ${workingCount} of ${voters.length} nodes work together.`,
-    advice: `Writes wait until ${needed} nodes do. Start node ${missingVoters.join(" or ")} again; nothing is lost.`,
+    advice: `Writes wait until ${needed} nodes do. ${adviseOnReturn(missingVoters, processes)}; nothing is lost.`,
   };
+}
+
+/** Says how to get one of these nodes back. Without `quorate up`, a silent node has probably ended. */
+export function adviseOnReturn(nodes: readonly number[], processes: ObservedCluster["processes"]): string {
+  const steps = Object.entries(REMEDIES).flatMap(([state, remedy]) => {
+    const inState = nodes.filter((node) => (processes?.[node] ?? "ended") === state);
+    return inState.length === 0 ? [] : [remedy(inState.join(" or "))];
+  });
+  return steps.join(", or ").replace(/^./u, (first) => first.toUpperCase());
 }
 
 /**

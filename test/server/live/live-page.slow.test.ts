@@ -73,11 +73,11 @@ test("the page shows how a lock outlives a killed leader, and passes on", { skip
   await first.click("#traffic");
   await first.click("#write button");
   await first.locator("#keys", { hasText: "greeting" }).waitFor();
-  await first.click("#take button");
-  await first.locator("#take button", { hasText: "Release it" }).waitFor();
+  await first.click("#take");
+  await first.locator("#take-message", { hasText: "holds the lock" }).waitFor();
   const holder = await first.locator(".lock li").first().textContent();
-  assert.match(holder ?? "", /^browser:\w+ holds it/);
-  await second.click("#take button");
+  assert.match(holder ?? "", /^browser:\w+ \(this tab\) holds it/);
+  await second.click("#take");
   await first.locator(".lock li.waits").waitFor();
   await photograph(first, "lock-held");
 
@@ -89,8 +89,8 @@ test("the page shows how a lock outlives a killed leader, and passes on", { skip
   await photograph(first, "leader-killed");
   await first.click("#traffic");
 
-  await first.click("#take button");
-  await second.locator("#take button", { hasText: "Release it" }).waitFor();
+  await first.click("#release");
+  await second.locator("#take-message", { hasText: "holds the lock" }).waitFor();
   await second.locator(".lock li.waits").waitFor({ state: "detached" });
   await photograph(second, "lock-passed-on");
 
@@ -133,11 +133,10 @@ test("the keyboard reaches the content of each slot, and a screen reader gets it
   assert.match(await said(), /^Slot \d+: put reached = hello\. On disk at nodes 1, 2, 3, chosen\./u);
   assert.equal(await page.locator("#slot").textContent(), await said());
   assert.equal(await page.locator(".cell.shown").count(), 3);
-  const announced = page.locator("[aria-live], output, [role=status]");
+  const announced = page.locator("[aria-live], output, [role=status]:not(.message)");
   assert.deepEqual(await announced.evaluateAll((all) => all.map(({ id, className }) => id || className)), [
     "verdict",
     "records-status",
-    "notice",
   ]);
   await page.keyboard.press("Tab");
   await page.locator("#slot", { hasText: "on this node’s disk" }).waitFor();
@@ -158,11 +157,11 @@ test("a node can be frozen, cut off, and made to lead", { skip }, async () => {
     await verdict(page, "All three nodes work");
   }
   // The leader refuses to hand over to a node that has not caught up yet.
-  const follower = page.locator(".node", { has: page.locator("[data-action=lead]:not([hidden])") }).first();
+  const follower = page.locator(".node", { has: page.locator("[data-action=lead][aria-disabled=false]") }).first();
   const node = await follower.getAttribute("data-node");
   const leads = page.locator("#verdict", { hasText: `node ${node} leads` });
   for (let attempts = 1; !(await leads.isVisible()); attempts++) {
-    assert.ok(attempts < 10, (await page.locator("#notice").textContent()) ?? "");
+    assert.ok(attempts < 10, (await page.locator(`[data-node="${node}"] .message`).textContent()) ?? "");
     await page.click(`[data-node="${node}"] [data-action=lead]`, { timeout: 5_000 }).catch(() => undefined);
     await leads.waitFor({ timeout: 5_000 }).catch(() => undefined);
   }
@@ -206,27 +205,44 @@ test("the groups of keyed machines have a map, which says where each group is", 
   }
 });
 
-test("a cluster with tokens asks for one, and an administrator's is enough", { skip }, async () => {
+test("a cluster with tokens asks for an administrator's, and says when a token may not read", { skip }, async () => {
   const tokens = join(data, "tokens.json");
   const token = newToken();
   const grants = { read: [], write: [], lock: [], machines: [], metrics: false, admin: true };
-  writeTokens(tokens, [{ name: "ann", sha256: hashOf(token), ...grants }]);
+  const readerToken = newToken();
+  const reader = { name: "bob", sha256: hashOf(readerToken), ...grants, read: ["app/"], admin: false };
+  writeTokens(tokens, [{ name: "ann", sha256: hashOf(token), ...grants }, reader]);
   const [port] = await freePorts(1);
   const peers = { 1: `127.0.0.1:${port}` };
   const node = await createNode({ cluster: "guarded", id: 1, data: join(data, "guarded"), peers, tokens });
   try {
     const page = await browser.newPage();
     await page.goto(node.endpoint.replace("ws:", "http:"));
-    await page.fill("[name=token]", "wrong");
+    await page.fill("[name=token]", "“quoted”");
     await page.click("#ask button");
-    await page.locator("#ask-why", { hasText: "refused" }).waitFor();
-    await page.fill("[name=token]", token);
+    assert.equal(await page.locator("#ask input:invalid").count(), 1, "no header may have such characters");
+    for (const refused of ["wrong", readerToken]) {
+      await page.fill("[name=token]", refused);
+      const answer = page.waitForResponse((response) => response.status() === 401);
+      await page.click("#ask button");
+      await answer;
+      await page.locator("#ask-why", { hasText: "it is unknown, or it may not read this page" }).waitFor();
+    }
+    await page.fill("[name=token]", ` ${token} `);
     await page.click("#ask button");
     await verdict(page, "The node works");
     await page.click("#write button");
     await page.locator("#entries", { hasText: "put greeting = hello" }).waitFor();
     await page.setViewportSize({ width: 390, height: 844 });
     await page.locator(".cell.chosen").first().waitFor(); // also in a log that is shorter than a strip
+    await page.locator("#keys", { hasText: "greeting" }).waitFor();
+
+    writeTokens(tokens, [{ ...reader, sha256: hashOf(token) }]);
+    await verdict(page, "This token may not read");
+    for (const list of ["keys", "locks"])
+      await page.locator(`#${list}-note`, { hasText: `This token may not read the ${list}.` }).waitFor();
+    await page.reload();
+    await page.locator("#ask-why", { hasText: "refused" }).waitFor();
     await page.close();
   } finally {
     await node.close();

@@ -21,7 +21,7 @@ test("a node reads its state once for all pages that ask at about the same time"
   const read = async (): Promise<LiveData> => JSON.parse(await view.read()) as LiveData;
   const states = await Promise.all(Array.from({ length: 10 }, read));
   assert.deepEqual(new Set(states.map(({ report }) => report.node)), new Set([1]));
-  assert.deepEqual([states[0]!.endpoints, states[0]!.tables], [{ 1: "ws://127.0.0.1:7401" }, null]);
+  assert.deepEqual([states[0]!.endpoints, states[0]!.lockCount], [{ 1: "ws://127.0.0.1:7401" }, undefined]);
   nowMs = 500;
   assert.equal((await read()).report.node, 2);
 });

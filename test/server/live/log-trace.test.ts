@@ -35,7 +35,6 @@ test("a trace has the last slots with votes, commands in words, and how long it 
     isChosen: true,
     chosenAfterMs: 2.5,
     words: "put greeting = hello",
-    keys: ["greeting"],
   });
   assert.deepEqual([two?.isChosen, two?.words], [false, `${SESSION_MACHINE}: renew`]);
 });

@@ -16,12 +16,13 @@ function judgeNodes(voters: number, reports: readonly (Partial<ReplicaReport> | 
   const nodes = reports.map((report, index): ObservedNode => {
     const id = index + 1;
     const answer = report === null ? null : ({ node: id, role: "follower", ...members, ...report } as ReplicaReport);
-    return { id, endpoint: "", report: answer, heardMs: 0, slots: new Map(), slotLast: 0, tables: null, replicas: [] };
+    return { id, endpoint: "", report: answer, heardMs: 0, slots: new Map(), slotLast: 0, replicas: [] };
   });
-  const cluster: Pick<ObservedCluster, "leader" | "nodes" | "processes"> = {
+  const cluster: Pick<ObservedCluster, "leader" | "nodes" | "processes" | "refusesToken"> = {
     leader: nodes[0]!,
     nodes: new Map(nodes.map((node) => [node.id, node])),
     processes: null,
+    refusesToken: false,
   };
   return judge(cluster);
 }

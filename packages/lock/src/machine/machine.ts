@@ -111,6 +111,11 @@ export function countingLockMachine(counts: LockCounts): MachineDefinition<LockS
   };
 }
 
+/** Returns the number of locks that are not free, without a scan. `machine` must be an instance of `lockMachine`. */
+export function countLocksOf(machine: object): number {
+  return (machine as LockMachine).lockCount;
+}
+
 function restoreMachine(context: MachineContext, version: number, counts?: LockCounts): Restore<LockMachine> {
   if (version > LOCK_VERSION || version < 1) {
     throw new QuorateError(
@@ -140,6 +145,10 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     if (counts !== undefined) this.#table.counter = new LockCounter(counts);
     this.#audit = [...state.audit];
     this.#imageRevision = state.revision;
+  }
+
+  get lockCount(): number {
+    return this.#table.locks.size;
   }
 
   /** Sessions outlive a full disk, so a refused release would leave its lock held. */

@@ -1,4 +1,5 @@
 import { readableText } from "@quorate/base";
+import { showMachineValue } from "@quorate/io";
 import { type Command, KV_NAME, type StoreShape, toPlainCommand } from "@quorate/kv";
 import { LOCK_MACHINE, type LockCommand } from "@quorate/lock";
 import {
@@ -12,26 +13,9 @@ import {
 } from "@quorate/machine";
 import { decodeMembers, type Entry, type Member } from "@quorate/paxos";
 
-/** The content of an entry, in words. */
-export interface DescribedEntry {
-  /** For example `put greeting = hello, and 3 more`. */
-  readonly words: string;
-  /** The keys that the first commands of the entry change. */
-  readonly keys: readonly string[];
-}
+/** Describes the content of an entry, for example as `put greeting = hello, and 3 more`. */
+export type DescribeEntry = (entry: Entry) => string;
 
-/** A command of a batch, in words. */
-interface DescribedCommand {
-  readonly words: string;
-  /** The key that the command changes; empty if there is none, or several. */
-  readonly key: string;
-}
-
-/** Describes the content of an entry. */
-export type DescribeEntry = (entry: Entry) => DescribedEntry;
-
-/** Maximum number of commands that are described for each batch. The others are only counted. */
-const COMMANDS_MAX = 4;
 /** Longest key, value or other part of a description, in characters. */
 const TEXT_LENGTH_MAX = 48;
 
@@ -39,25 +23,16 @@ const TEXT_LENGTH_MAX = 48;
 export function entryDescriber(definitions: readonly MachineDefinition<Shape>[]): DescribeEntry {
   const machines = new Map(definitions.map((definition) => [definition.name, definition]));
   return ({ kind, bytes }) => {
-    if (kind === "noop") return { words: "nothing, to fill a gap", keys: [] };
-    if (kind === "members") return { words: describeMembers(bytes), keys: [] };
+    if (kind === "noop") return "nothing, to fill a gap";
+    if (kind === "members") return describeMembers(bytes);
     const { commands, activations } = decodeBatch(bytes);
-    const activated = activations.map(({ machine, version }) => {
-      return { words: `${machine}: activate version ${version}`, key: "" };
-    });
-    const describedCommands = commands.slice(0, COMMANDS_MAX).map(({ machine, command }) => {
-      const name = machineNameOf(machine);
-      return describeCommand(name, machines.get(name), plainCommandOf(machine, command));
-    });
-    const [first] = [...activated, ...describedCommands];
     const furtherCount = activations.length + commands.length - 1;
-    return {
-      words:
-        first === undefined
-          ? "the clock moves on"
-          : `${first.words}${furtherCount === 0 ? "" : `, and ${furtherCount} more`}`,
-      keys: describedCommands.flatMap(({ key }) => (key === "" ? [] : [key])),
-    };
+    const rest = furtherCount === 0 ? "" : `, and ${furtherCount} more`;
+    const [[activation], [first]] = [activations, commands];
+    if (activation !== undefined) return `${activation.machine}: activate version ${activation.version}${rest}`;
+    if (first === undefined) return "the clock moves on";
+    const name = machineNameOf(first.machine);
+    return describeCommand(name, machines.get(name), plainCommandOf(first.machine, first.command)) + rest;
   };
 }
 
@@ -70,60 +45,53 @@ function describeMembers(bytes: Uint8Array): string {
   return `members: voters ${formatNodes(voters)}${nonVotersText}`;
 }
 
-function describeCommand(
-  machine: string,
-  definition: MachineDefinition<Shape> | undefined,
-  bytes: Uint8Array,
-): DescribedCommand {
+function describeCommand(machine: string, definition: MachineDefinition<Shape> | undefined, bytes: Uint8Array): string {
   try {
-    if (machine === SESSION_MACHINE) return { words: `${machine}: ${sessionCommands.decode(bytes).kind}`, key: "" };
+    if (machine === SESSION_MACHINE) return `${machine}: ${sessionCommands.decode(bytes).kind}`;
     if (definition !== undefined) {
       const command: unknown = definition.codecs.command.decode(bytes);
       if (machine === KV_NAME) return describeStore(command as StoreShape["command"]);
-      if (machine === LOCK_MACHINE) return { words: `${machine}: ${describeLock(command as LockCommand)}`, key: "" };
-      return { words: `${machine}: ${shorten(JSON.stringify(command) ?? String(command))}`, key: "" };
+      if (machine === LOCK_MACHINE) return `${machine}: ${describeLock(command as LockCommand)}`;
+      return `${machine}: ${shorten(showMachineValue(command))}`;
     }
   } catch {
     // The command cannot be decoded. The state machine refuses it, but the log still contains it.
   }
-  return { words: `${machine}: ${bytes.length} bytes`, key: "" };
+  return `${machine}: ${bytes.length} bytes`;
 }
 
-function describeStore(command: StoreShape["command"]): DescribedCommand {
+function describeStore(command: StoreShape["command"]): string {
   if (command.kind !== "etcd") return describeKv(command);
   const { body } = command;
-  const { words, key } =
-    "operation" in body
-      ? describeKv(toPlainCommand(command)!)
-      : { words: "id" in body ? `${body.kind} a lease` : body.kind, key: "" };
-  return { words: `etcd: ${words}`, key };
+  if ("operation" in body) return `etcd: ${describeKv(toPlainCommand(command)!)}`;
+  return `etcd: ${"id" in body ? `${body.kind} a lease` : body.kind}`;
 }
 
-function describeKv(command: Command): DescribedCommand {
+function describeKv(command: Command): string {
   switch (command.kind) {
     case "put":
     case "compareAndSet": {
       const { kind, key, value } = command;
       const verb = kind === "put" ? "put" : value === null ? "compare and delete" : "compare and set";
-      return { words: `${verb} ${shorten(key)}${value === null ? "" : ` = ${show(value)}`}`, key };
+      return `${verb} ${shorten(key)}${value === null ? "" : ` = ${show(value)}`}`;
     }
     case "delete": {
       const { kind, from, end } = command.range;
-      if (kind === "key") return { words: `delete ${shorten(from)}`, key: from };
-      return { words: `delete ${shorten(from)}${kind === "prefix" ? "*" : ` … ${shorten(end)}`}`, key: "" };
+      if (kind === "key") return `delete ${shorten(from)}`;
+      return `delete ${shorten(from)}${kind === "prefix" ? "*" : ` … ${shorten(end)}`}`;
     }
     case "increment":
-      return { words: `add ${command.by} to ${shorten(command.key)}`, key: command.key };
+      return `add ${command.by} to ${shorten(command.key)}`;
     case "append":
-      return { words: `append ${show(command.tail)} to ${shorten(command.key)}`, key: command.key };
+      return `append ${show(command.tail)} to ${shorten(command.key)}`;
     case "transaction": {
       const { when, operations } = command;
-      return { words: `transaction with ${when.length} conditions, ${operations.length} operations`, key: "" };
+      return `transaction with ${when.length} conditions, ${operations.length} operations`;
     }
     case "range":
-      return { words: "read a range", key: "" };
+      return "read a range";
     case "compact":
-      return { words: `drop the history up to revision ${command.revision}`, key: "" };
+      return `drop the history up to revision ${command.revision}`;
   }
 }
 

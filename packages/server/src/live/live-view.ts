@@ -1,8 +1,10 @@
+import { QuorateError } from "@quorate/base";
 import type { ReplicaReport } from "@quorate/client";
-import type { Replica } from "@quorate/log";
+import { countLocksOf, LOCK_MACHINE } from "@quorate/lock";
+import type { GroupReplica, Replica } from "@quorate/log";
+import { machinesOf } from "@quorate/machine";
 import type { LiveData, LiveRanges, LiveReplica, LiveSlot } from "@quorate/sdk";
 import type { LogTrace, TracedSlot } from "./log-trace.ts";
-import { TableReader } from "./table-reader.ts";
 
 /**
  * Environment variable with the URL at which `quorate up` kills, freezes, cuts off and restarts its
@@ -33,7 +35,6 @@ export interface LiveViewOptions {
  */
 export class LiveView {
   readonly #options: LiveViewOptions;
-  readonly #tables = new TableReader();
   #state: Promise<string> | null = null;
   #lastReadAtMs = 0;
 
@@ -53,21 +54,29 @@ export class LiveView {
 
   async #readState(): Promise<string> {
     const { trace, endpoints, replica, status, replicas } = this.#options;
-    const slots = trace.read(SLOTS_SENT);
-    this.#tables.noteKeys(slots);
-    const serving = replica();
     const data: LiveData = {
       control: process.env[CONTROL_URL_VARIABLE] ?? "",
       endpoints: Object.fromEntries(endpoints),
       report: status(),
-      slots: slots.map(toLiveSlot),
-      // A failed replica refuses reads. The report contains its error.
-      tables: serving === null || serving.state().error !== null ? null : await this.#tables.read(serving),
+      slots: trace.read(SLOTS_SENT).map(toLiveSlot),
+      ...readMainGroup(replica() as GroupReplica | null),
       replicas: replicas(),
       ranges: await this.#options.ranges(),
     };
     return JSON.stringify(data);
   }
+}
+
+function readMainGroup(replica: GroupReplica | null): Pick<LiveData, "logTimeMs" | "lockCount"> {
+  if (replica === null) return {};
+  const state = replica.applied.find();
+  // The report says why the state cannot be read.
+  if (state instanceof QuorateError) return {};
+  const locks = machinesOf(state).find(LOCK_MACHINE);
+  return {
+    logTimeMs: Math.max(state.logTimeMs, replica.measureIdleTime().reachedMs),
+    lockCount: locks === undefined ? 0 : countLocksOf(locks.machine),
+  };
 }
 
 function toLiveSlot({ slot, ballot, isChosen, chosenAfterMs, words, bytes }: TracedSlot): LiveSlot {

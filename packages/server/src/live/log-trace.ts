@@ -1,6 +1,6 @@
 import type { ReplicaObserver } from "@quorate/log";
 import { type Entry, NO_BYTES, type Output, showBallot } from "@quorate/paxos";
-import type { DescribedEntry, DescribeEntry } from "./describe-entry.ts";
+import type { DescribeEntry } from "./describe-entry.ts";
 
 /** Number of slots that a node remembers for its live page. */
 const SLOTS_REMEMBERED = 128;
@@ -18,8 +18,9 @@ const BUFFER_BYTES_MAX = 64 * 1024;
 /**
  * What one node knows about one slot of its log. `words` is empty if the entry was not described.
  */
-export interface TracedSlot extends DescribedEntry {
+export interface TracedSlot {
   readonly slot: number;
+  readonly words: string;
   /** The ballot of this node's vote, as `round.node`. */
   readonly ballot: string;
   readonly bytes: number;
@@ -31,8 +32,6 @@ export interface TracedSlot extends DescribedEntry {
    */
   readonly chosenAfterMs: number;
 }
-
-const NOT_DESCRIBED: DescribedEntry = { words: "", keys: [] };
 
 /**
  * Maximum number of entries that one call of `read` describes, newest first. Later calls describe
@@ -47,7 +46,7 @@ interface RememberedSlot {
   votedAtMs: number;
   chosenAtMs: number;
   /** Null until `read` has described the entry. */
-  description: DescribedEntry | null;
+  description: string | null;
 }
 
 /**
@@ -91,7 +90,7 @@ export class LogTrace implements ReplicaObserver {
     remembered.bytes = entry.bytes.length;
     remembered.votedAtMs = nowMs;
     remembered.chosenAtMs = 0;
-    remembered.description = isSmall ? null : NOT_DESCRIBED;
+    remembered.description = isSmall ? null : "";
     this.#slotLast = Math.max(this.#slotLast, entry.slot);
   }
 
@@ -114,7 +113,7 @@ export class LogTrace implements ReplicaObserver {
         bytes,
         isChosen: slot <= this.#chosenTo,
         chosenAfterMs: chosenAtMs === 0 || votedAtMs === 0 ? 0 : chosenAtMs - votedAtMs,
-        ...(remembered.description ?? NOT_DESCRIBED),
+        words: remembered.description ?? "",
       });
     }
     return slots.reverse();

@@ -81,13 +81,13 @@ test("listings show leases and deadlines, their time passes in an idle cluster, 
   const readLive = async () => (await fetch(`${cluster.endpoints[0]!.replace("ws:", "http:")}/live.json`)).json();
   const requestId = crypto.randomUUID();
   const acquired = await run(`lock acquire seat --ttl 1h --owner ann --json --request-id ${requestId}`);
-  const { id, token } = JSON.parse(acquired.stdout);
+  const { id } = JSON.parse(acquired.stdout);
 
   // Nobody has a session, so nothing is written.
-  let claim;
-  do claim = (await readLive()).tables.locks[0]?.claims[0];
-  while (claim === undefined || claim.leftMs > 3_599_000);
-  assert.deepEqual({ ...claim, leftMs: 0 }, { owner: "ann", state: "held", token, leftMs: 0, isLease: true });
+  let first;
+  do first = await readLive();
+  while (first.lockCount !== 1);
+  while ((await readLive()).logTimeMs < first.logTimeMs + 1_000);
   const [{ occupants, logTimeMs }] = JSON.parse((await run("lock list --json")).stdout).locks;
   assert.ok(occupants[0].isLease && occupants[0].endsAtMs - logTimeMs <= 3_599_000);
 
@@ -96,9 +96,6 @@ test("listings show leases and deadlines, their time passes in an idle cluster, 
   const { stdout } = await run("lock list");
   assert.match(stdout, /^limited +held .* 10 s +\d+ +\d+ +in 2[^-]*h/mu);
   assert.match(stdout, /^seat +held +ann .* min.* lease +in \d+ min/mu);
-  do claim = (await readLive()).tables.locks[0].claims[0];
-  while (claim.isLease);
-  assert.ok(claim.leftMs <= 10_000 && claim.deadlineInMs > 7_000_000, JSON.stringify(claim));
 
   await client.lock.extend(id);
   const lines = ["lock release seat --force", "lock list", "lock audit", "session list", "machine log lock"];

@@ -82,16 +82,24 @@ test(
     await shows("#sites-settings", "mode availability");
     await shows("[data-site=west]", "Lag:");
     await client.kv.put("key", "acknowledged");
+    await shows("#keys", "acknowledged");
     await page.screenshot({ path: join(pictures, "standby.png") });
 
     await page.getByRole("button", { name: "Kill the site: east" }).click();
     await shows("#verdict", "Site east is lost. Writes wait");
     await shows("#verdict", "Site west has taken over");
     assert.equal((await client.kv.get("key"))?.text, "acknowledged");
+    await client.kv.put("key", "written in west");
+    await shows("#keys", "written in west");
+    await page.click("#write button");
+    await shows("#write-message", "Written at revision");
     await page.screenshot({ path: join(pictures, "failed-over.png") });
     await page.getByRole("button", { name: "Rejoin: east" }).click();
+    await shows("[data-site=east] .message", "Rejoining …");
     await page.getByRole("button", { name: "Switch over: east" }).click({ timeout: limitMs(60_000) });
     await shows("#verdict", "Both sites work, and node 1 in east leads");
+    await client.kv.put("key", "written in east");
+    await shows("#keys", "written in east");
     assert.deepEqual(errors, []);
   },
 );
