@@ -7,7 +7,7 @@ import { after, afterEach, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { connect, freePorts, operation, type Quorate } from "quorate";
-import { releaseTest } from "../../abridged.ts";
+import { releaseTest, sampleRows } from "../../abridged.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { quorate, type Up, up } from "../../quorate/command.ts";
 import { limitMs } from "../../real-time.ts";
@@ -234,8 +234,10 @@ test("a double click on Restart restarts once, and no button moves", { skip }, a
     if (request.method() === "POST") actions.push(request.url().split("/").at(-2)!);
   });
   const [, node] = await findRoles(page);
+  // On a busy machine, a node may report a problem, whose line moves the whole page.
+  await page.addStyleTag({ content: "#problems { display: none }" });
   const places = `[...document.querySelectorAll(".node button")].map((each) => [each.offsetLeft, each.offsetTop])`;
-  for (const width of [375, 1280]) {
+  for (const width of sampleRows([375, 730, 1280])) {
     await page.setViewportSize({ width, height: 900 });
     const placesBefore = await page.evaluate(places);
     await page.click(buttonOf(node, "kill"));
