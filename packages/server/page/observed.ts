@@ -114,10 +114,9 @@ export class ObservedCluster {
 
   /** The node from which to read the state: the leader, or else the one that has applied most. Null if none can answer. */
   get source(): ObservedNode | null {
-    const serving = [...this.nodes.values()].filter(({ id, report }) => {
-      const state = this.processes?.[id];
-      return report?.applied !== undefined && state !== "ended" && state !== "frozen";
-    });
+    const serving = [...this.nodes.values()].filter(
+      ({ id, report }) => report?.applied !== undefined && this.processes?.[id] !== "frozen",
+    );
     serving.sort((one, other) => Number(other.report!.revision) - Number(one.report!.revision));
     const { leader } = this;
     return serving.find((node) => node === leader) ?? serving[0] ?? null;
@@ -207,6 +206,8 @@ export class ObservedCluster {
       if (actionCount !== this.#actionCount) return;
       this.processes = processes as Readonly<Record<number, ProcessState>>;
       this.upSites = upSites as LiveSites | null;
+      // After a quick restart, the report of the dead process would pass for one of the new process.
+      for (const node of this.nodes.values()) if (this.processes[node.id] === "ended") node.report = null;
     } catch {
       this.processes = null;
       this.upSites = null;

@@ -250,6 +250,8 @@ test("a double click on Restart restarts once, and no button moves", { skip }, a
     await page.mouse.up();
     await shows(page, "#verdict", "All three nodes work");
     assert.deepEqual(actions.splice(0), ["kill", "restart"]);
+    const answer = await fetch(`${cluster.replicas[node - 1]!.endpoint.replace("ws:", "http:")}/live.json`);
+    assert.equal((await answer.json()).report.state, "formed", "the page waits for the new process");
   }
 });
 
