@@ -36,6 +36,8 @@ export class LogOfOne {
   /** Maximum size of one result in bytes. */
   resultBytesMax = 4 << 20;
   logTimeMs = 0;
+  /** A test that counts the work of the product turns this off. */
+  checksInvariants = true;
   /** Aborted when session 1 ends. */
   readonly #sessionEnd = new AbortController();
   /** One function per watch. Calling it ends that watch without an error. */
@@ -66,7 +68,7 @@ export class LogOfOne {
   }
 
   #assertInvariants(): void {
-    if (this.revision <= CHECKED_REVISIONS) this.machine.assertInvariants(this);
+    if (this.checksInvariants && this.revision <= CHECKED_REVISIONS) this.machine.assertInvariants(this);
   }
 
   private at(session: number): At {

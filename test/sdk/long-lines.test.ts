@@ -74,7 +74,7 @@ const LINES: Record<string, (count: number) => Promise<void>> = {
     assert.ok(results.every(({ reason }) => reason.code === "REFUSED"));
   },
   "watches of one key each, which one revision changes": async (count) => {
-    const log = new LogOfOne();
+    const log = Object.assign(new LogOfOne(), { checksInvariants: false });
     const keys = scattered(count).map(String);
     const watchers = keys.map((from) =>
       log.machine.watch({ range: { kind: "key", from, end: "" }, afterRevision: 1, flags: 0 }, () => undefined),
@@ -88,7 +88,7 @@ const LINES: Record<string, (count: number) => Promise<void>> = {
     );
   },
   "callers of a rate limiter": async (count) => {
-    const log = new LogOfOne();
+    const log = Object.assign(new LogOfOne(), { checksInvariants: false });
     const limiter = rateLimiter({ kv: kv(log.caller()), client: {} }, "mails", { limit: 20, periodMs: 1 });
     let grantedCount = 0;
     for (let index = 0; index < count; index++) void limiter.acquire().then(() => assert.equal(grantedCount++, index));

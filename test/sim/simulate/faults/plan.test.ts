@@ -44,7 +44,9 @@ test("a listed fault that has not struck is named with what it needs", () => {
     { options: { faults: ["wipe"] }, reasons: ["wipe needs more seeds or a longer load"] },
     {
       options: { faults: ["disk-stall"], nodes: 0, processes: {} },
-      reasons: ["disk-stall needs a call of disk.append, or an asynchronous sync of a file (or more seeds)"],
+      reasons: [
+        "disk-stall needs a call of disk.append, an asynchronous sync of a file, or a commit in a database (or more seeds)",
+      ],
     },
   ])
     assert.deepEqual(explainUnstruck(options, new Set(["kill"])), reasons);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ending, Side } from "../../../../sim/src/simulate/story/connections.ts";
+import { Ledger } from "../../../../sim/src/faults/ledger.ts";
 import { Story } from "../../../../sim/src/simulate/story/story.ts";
 import { tellBriefly } from "../../../../sim/src/simulate/story/tell-briefly.ts";
 import { Conversation } from "../../../../sim/src/simulate/story/wire/conversation.ts";
@@ -85,7 +86,7 @@ const CASES: readonly { what: string; steps: readonly Step[]; lines: readonly st
 
 function tell(steps: readonly Step[], chunkBytes: number): string[] {
   const world = { nowMs: 0, violation: null };
-  const story = new Story(world as VirtualWorld);
+  const story = new Story(world as VirtualWorld, new Ledger(world as never));
   const conversation = new Conversation(
     story,
     { id: 1, client: "web", server: "bank", port: 80 },
@@ -112,10 +113,12 @@ for (const { what, steps, lines, dependsOnWrites } of CASES)
   });
 
 test("a report keeps the request before a fault, even if the violation names only later ones", () => {
-  const story = new Story({ nowMs: 0, violation: null } as VirtualWorld);
+  const world = { nowMs: 0, violation: null };
+  const ledger = new Ledger(world as never);
+  const story = new Story(world as VirtualWorld, ledger);
   const ids = Array.from({ length: 60 }, (_, index) => `order${index}`);
   for (const id of ["first", "second", "hit"]) story.add("traffic", "web", `→ bank: POST /${id}, 200`);
-  story.add("fault", "bank", "loses power");
+  ledger.record({ cause: "aimed", kind: "power-cut", target: "bank", text: "loses power" });
   for (const id of ids) story.add("traffic", "web", `→ bank: POST /${id}, 200`);
   assert.match(tellBriefly(story.events, ids).join("\n"), /POST \/hit, 200\n.*loses power/u);
 });
