@@ -9,7 +9,7 @@ export function explain(error: unknown): string {
 }
 
 /** Like `explain`, and says whether a change that got no answer may have happened. */
-export function explainChange(error: unknown): string {
+function explainChange(error: unknown): string {
   if (!(error instanceof QuorateError) || !hasClass(error, "unavailable")) return explain(error);
   return `${explain(error)} ${error.outcome === "not-applied" ? "Nothing has changed." : "It may still take effect."}`;
 }
@@ -24,7 +24,7 @@ export function say(message: HTMLElement, words: string, mood: "" | "bad" = ""):
   setText(message, words);
 }
 
-export interface ControlOptions {
+interface ControlOptions {
   readonly button: HTMLButtonElement;
   readonly message: HTMLElement;
   /** What the message says while `work` runs. */

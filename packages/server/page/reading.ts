@@ -22,7 +22,7 @@ export type Extent = "whole" | "partial";
  *
  * @param options - ask the node with the newest state. They need no leader.
  */
-export type Read = (question: string, options: ReadOptions) => Promise<Extent>;
+type Read = (question: string, options: ReadOptions) => Promise<Extent>;
 
 export class Reading {
   readonly #subject: string;
