@@ -51,7 +51,7 @@ function placeOf(page: string): string {
 /** The sidebar has the sections of the index, and the links in the first column of their tables. */
 function sidebarOf(root: string): readonly SidebarItem[] {
   const sections = readFileSync(join(root, INDEX), "utf8").split(/^## /mu).slice(1);
-  return sections.map((section) => {
+  const groups = sections.map((section) => {
     const links = [...section.matchAll(/^\|[^|]*/gmu)].flatMap(([cell]) => [...cell.matchAll(LINK)]);
     const items = links.map(([, , text, path]) => ({
       text: text!,
@@ -59,4 +59,5 @@ function sidebarOf(root: string): readonly SidebarItem[] {
     }));
     return { text: section.slice(0, section.indexOf("\n")), items };
   });
+  return groups.filter(({ items }) => items.length > 0);
 }

@@ -7,8 +7,8 @@ import { exampleFolder, examplesOf, startExample } from "./run-examples.ts";
 /** What the examples of each page print, as one program. */
 const PAGES: Readonly<Record<string, string>> = {
   "guide/leader-election.md": "this process leads\n",
-  "low-level/once-per.md": "write the report\nit ran here\nit has run in this period, or runs elsewhere now\n",
-  "low-level/job-queue.md": "send a mail to ann@example.org\n",
+  "guide/once-per.md": "write the report\nit ran here\nit has run in this period, or runs elsewhere now\n",
+  "guide/job-queue.md": "send a mail to ann@example.org\n",
   "guide/rate-limiter.md": "send a mail to ann\nsend a mail to ben\nno mail to cat\n",
   "guide/live-config.md": "grey\n",
   "guide/service-discovery.md": "now: [ '10.0.0.7:8080' ]\nhttp://10.0.0.7:8080/\n",
