@@ -52,7 +52,7 @@ before(async () => {
   symlinkSync(ROOT, join(folder, "project/node_modules/quorate"));
   copyFileSync(join(ROOT, "test/runtimes/program.mjs"), source);
   const load = (...names: string[]) => `${names[0]}: require(${JSON.stringify(findChunk(...names))}).${names[0]}`;
-  const internals = [load("dialWebSocket"), load("kv", "kvCodecs"), load("lock")];
+  const internals = [load("dialWebSocket"), load("kv", "kvCodecs")];
   writeFileSync(join(folder, "project/internals.cjs"), `module.exports = { ${internals.join(", ")} };`);
 
   const authority = await makeAuthority("c");

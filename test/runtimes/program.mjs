@@ -7,7 +7,7 @@ import { connect as connectLite, QuorateError as LiteError } from "quorate/lite"
 import { createNodeClock } from "quorate/log/node";
 import internals from "./internals.cjs";
 
-const { dialWebSocket, kv, lock } = internals;
+const { dialWebSocket, kv } = internals;
 const { port, token, folder, name, timeoutMs } = JSON.parse(process.argv[2]);
 const endpoints = [`wss://localhost:${port}`];
 const clock = createNodeClock();
@@ -37,7 +37,9 @@ function assembleClient(onReceiving) {
       closed: (end) => events.closed(end),
     });
   const client = createClient({ endpoints, dial, clock, seed: 1 });
-  return { kv: kv(client), lock: lock(client, clock), close: () => client.close() };
+  // The package exports no way to take a lock through such a client.
+  const { lock, close } = connectLite({ endpoints, tls: join(folder, "client") });
+  return { kv: kv(client), lock, close: () => Promise.all([client.close(), close()]) };
 }
 
 /** Returns why the connection has failed, or "opened". */

@@ -23,7 +23,7 @@ const PROGRAMS = {
     "a frozen environment": `Object.freeze(process.env);`,
     "a copy": `return [structuredClone(process.env).HOME, { ...process.env }.TMPDIR];`,
     "a child object": `const child = Object.create(process.env); child.HOME = 1; return [child.HOME, process.env.HOME];`,
-    folders: `const before = [os.tmpdir(), os.homedir()]; process.env.TMPDIR = "/other/"; process.env.HOME = "/home/other";
+    folders: `const before = [os.tmpdir(), os.homedir()]; process.env.TMPDIR = "/other/"; process.env.HOME = "/other/home";
       return [before, os.tmpdir(), os.homedir()];`,
   },
   "time zone": {
@@ -105,7 +105,7 @@ for (const [subject, programs] of Object.entries(PROGRAMS))
       "web.mjs": `${HEAD} const results = {}; ${steps.join("\n")}
         (globalThis.report ?? console.log)(JSON.stringify(results));`,
     });
-    const env = { TZ: "Asia/Tokyo", TMPDIR: "/scratch", HOME: "/home/shop" };
+    const env = { TZ: "Asia/Tokyo", TMPDIR: "/scratch", HOME: "/shop" };
     const real = spawnSync(process.execPath, [fileURLToPath(entry)], { env: { ...process.env, ...env } });
     globalThis.report = t.mock.fn();
     t.after(() => delete globalThis.report);
