@@ -5,12 +5,15 @@ import type { Report } from "../../world/facts/catalogue.ts";
 import { IgnoringObserver } from "../../world/facts/observer.ts";
 
 /** A check visits the whole state, and a wrong counter or index stays wrong. A prime number does not favour one replica. */
-const BATCHES_PER_CHECK = 13;
+const BATCHES_PER_CHECK_MIN = 13;
+/** The state grows with the run. So the distance between two checks grows too, to this share of all batches so far. */
+const DISTANCE_SHARE = 1 / 25;
 
 /** Checks D10: the invariants that the store, the keyspaces and the sessions state about themselves. */
 export class StateChecks extends IgnoringObserver {
   readonly #report: Report;
   #batchCount = 0;
+  #nextCheckAt = BATCHES_PER_CHECK_MIN;
 
   constructor(report: Report) {
     super();
@@ -18,8 +21,9 @@ export class StateChecks extends IgnoringObserver {
   }
 
   override applied(node: number, { kind, slot }: Entry, tookEffect: boolean, state: Composite, group: number): void {
-    if (tookEffect && kind === "batch" && ++this.#batchCount % BATCHES_PER_CHECK === 0)
-      this.#check(node, group, slot, state);
+    if (!tookEffect || kind !== "batch" || ++this.#batchCount < this.#nextCheckAt) return;
+    this.#nextCheckAt += Math.max(BATCHES_PER_CHECK_MIN, Math.floor(DISTANCE_SHARE * this.#batchCount));
+    this.#check(node, group, slot, state);
   }
 
   override snapshotInstalled(node: number, { slot }: SnapshotHead, state: Composite, group: number): void {

@@ -40,6 +40,17 @@ const TURNS = [
 /** A workload is left out of fewer than so many runs with workloads in a row, and so of fewer than 30 seeds. */
 const WORKLOAD_EVERY = 6;
 
+interface LimitOdds {
+  /** A run picks one, and lowers that share of all limits. */
+  readonly loweredShares: readonly number[];
+  /** The share of the seeds that may have data on disk. Half of those do. */
+  readonly mayUseDisk: number;
+}
+
+const WITHOUT_WORKLOADS: LimitOdds = { loweredShares: [0, 0.25, 0.75], mayUseDisk: 1 };
+/** With data on disk or most limits lowered, a call costs several times as much CPU time. So fewer seeds get those. */
+const WITH_WORKLOADS: LimitOdds = { loweredShares: [0, 0, 0.1, 0.1, 0.25, 0.25, 0.25, 0.75], mayUseDisk: 0.5 };
+
 /** Names for `one-site` with certain workloads. */
 const CHOICES: Readonly<Record<string, (random: Random) => readonly string[]>> = {
   ranges: (random) => ["lists", random.pick(["bank", "seats", "timers", "visits", "tickets"])],
@@ -105,7 +116,7 @@ export function caseOf(seed: number, plan: Plan): ScenarioCase {
   const traps = random.below(3) === 0 ? [] : TRAP_KINDS.filter((kind) => !excluded.has(kind));
   // The parts' own faults are half of all.
   const own = parts.flatMap(({ always = [] }) => always);
-  const lowLimits = lowLimitsOf(seed, parts);
+  const lowLimits = lowLimitsOf(seed, parts, plan.workloads.length > 0 ? WITH_WORKLOADS : WITHOUT_WORKLOADS);
   const others = [...general, ...traps, ...(hasDataOnDisk(lowLimits) ? rowKindsOf(seed, parts) : [])];
   const kinds = [...others, ...(own.length === 0 ? [] : others.map((_, index) => own[index % own.length]!)), ...own];
   const gapMs = Math.max(random.pick([60, 120, 250]), ...parts.map((part) => part.gapMs ?? 0));
@@ -138,16 +149,16 @@ export function caseOf(seed: number, plan: Plan): ScenarioCase {
   return { config, schedule };
 }
 
-/** Lowers none, a quarter or most of the limits. */
-function lowLimitsOf(seed: number, parts: readonly FaultWishes[]): LowLimits {
-  const share = new Random(seed, "limits").pick([0, 0.25, 0.75]);
+function lowLimitsOf(seed: number, parts: readonly FaultWishes[], odds: LimitOdds): LowLimits {
+  const share = new Random(seed, "limits").pick(odds.loweredShares);
+  const mayUseDisk = new Random(seed, "may use disk").fraction() < odds.mayUseDisk;
   const kept = parts.flatMap(({ keeps = [] }) => keeps);
   const lowered = [...ALL_LOW_VALUES].flatMap(([name, values]) => {
     const random = new Random(seed, name);
     return random.fraction() < share ? [[name, random.pick(values)] as const] : [];
   });
   const wished = share === 0 ? [] : parts.flatMap(({ lowers = {} }) => Object.entries(lowers));
-  const all = [...lowered, ...wished, ...Object.entries(dataLimitsOf(seed))];
+  const all = [...lowered, ...wished, ...Object.entries(mayUseDisk ? dataLimitsOf(seed) : {})];
   return Object.fromEntries(all.filter(([name]) => !kept.some((start) => name.startsWith(start))));
 }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runOnce } from "@quorate/sim";
 import { IS_ABRIDGED, releaseTest } from "../../../abridged.ts";
+import { hasDataOnDisk } from "../../../../sim/src/world/facts/data-limits.ts";
 import { areDefaults } from "../../../../sim/src/world/facts/low-limits.ts";
 import { configOf } from "../../../../sim/src/campaign/faults/swarm.ts";
 import { caseOf, namedPlanOf, planOf } from "../../../../sim/src/campaign/scenarios/draw.ts";
@@ -11,8 +12,10 @@ import { runScenario } from "../../../../sim/src/campaign/scenarios/scenario.ts"
 import { WORKLOADS } from "../../../../sim/src/campaign/scenarios/workloads/index.ts";
 
 const SEED = 2;
+/** It gives a run with workloads data on disk. */
+const SEED_WITH_WORKLOADS = 7;
 
-async function runCleanly(plan, seed = SEED) {
+async function runCleanly(plan, seed = plan.workloads.length > 0 ? SEED_WITH_WORKLOADS : SEED) {
   const { config, schedule } = caseOf(seed, plan);
   const result = await runOnce(config, seed, schedule);
   assert.equal(result.violation, null);
@@ -61,6 +64,14 @@ test("a failover loses leases, and grants their locks only after their time", as
 test("a restore ends the leases of its backup", async () => {
   const { coverage } = await runCleanly(namedPlanOf("locks", 2), 2);
   assert.ok(coverage["lease ended by a restore"] > 0);
+});
+
+test("about a quarter of the runs with workloads have data on disk, also those of this file", () => {
+  const plan = planWithOneWorkload("one-site");
+  const isOnDisk = (seed) => hasDataOnDisk(caseOf(seed, plan).config.lowLimits);
+  const count = Array.from({ length: 200 }, (_, seed) => seed).filter(isOnDisk).length;
+  assert.ok(count > 35 && count < 65, `${count} of 200`);
+  assert.ok(isOnDisk(SEED_WITH_WORKLOADS));
 });
 
 const PLANS = Array.from({ length: 9_000 }, (_, seed) => planOf(seed));

@@ -15,11 +15,12 @@ export const FAULT_SECONDS: number = 10;
 /** A run takes further rounds, up to the large quota, until each workload has completed so many calls under faults. */
 export const CALLS_UNDER_FAULTS_MIN: number = 5;
 
-const QUOTA_EVENTS = { small: 30_000, large: 200_000 };
+const QUOTA_EVENTS = { small: 30_000, large: 100_000 };
 /** A round costs about this much even without a crowd. */
 const ROUND_EVENTS = 15_000;
 
 export class LoadQuota extends IgnoringObserver {
+  readonly isLarge: boolean;
   readonly #run: Pick<ScenarioRun, "plan" | "world">;
   readonly #eventsMax: number;
   /** The events of the rounds that have ended. */
@@ -32,6 +33,7 @@ export class LoadQuota extends IgnoringObserver {
     const { lowLimits } = run.world;
     const isCostly = hasDataOnDisk(lowLimits) || Object.keys(lowLimits).length > ALL_LOW_VALUES.size / 2;
     this.#run = run;
+    this.isLarge = !isCostly;
     this.#eventsMax = isCostly ? QUOTA_EVENTS.small : QUOTA_EVENTS.large;
   }
 

@@ -67,7 +67,8 @@ class OneSiteRun {
       ...this.#mix.optionsWith(),
       nodes: random.pick([3, 3, 3, 3, 3, 3, 4, 5]),
       groups: random.pick([2, 3, 3]),
-      limits: { checkpointEntries: random.pick([20, 1000]) },
+      // A long run has a larger state. It takes about as many snapshots as a short one.
+      limits: { checkpointEntries: random.pick([this.#mix.quota.isLarge ? 100 : 20, 1000]) },
       repairAfterMs: 3_000,
     });
     // A copy of a damaged disk could not be restored whole.
