@@ -7,12 +7,13 @@ import { RELEASE } from "./release.ts";
 
 /**
  * Makes `instanceof type` true for the instances of each copy's class with this name. A subclass keeps the ordinary
- * check, unless it has a brand of its own.
+ * check, unless it has a brand of its own. It also restores the name of the class, which Node prints for an uncaught error.
  *
- * @param name - is not read from the class, because minifiers rename classes.
+ * @param name - is not read from the class, because bundlers rename classes. It may have a prefix, as in "sqlite.Conflict".
  */
 export function brandClass(type: { readonly prototype: object }, name: string): void {
   const brand = Symbol.for(`quorate.class.${name}`);
+  Object.defineProperty(type, "name", { value: name.split(".").at(-1) });
   Object.defineProperty(type.prototype, brand, { value: true });
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: unknown, value: unknown): boolean {
