@@ -20,8 +20,7 @@ function folderWithMachines() {
 test("the bank on the page on large states applies a repeated request once", async () => {
   await using folder = folderWithMachines();
   await using cluster = await startTestCluster({ machines: [join(folder.path, "bank.ts")] });
-  const program = client!.replace("connect()", "connect(endpoints)");
-  const { code, stdout, stderr } = await runExample(folder.path, program, cluster.endpoints);
+  const { code, stdout, stderr } = await runExample(folder.path, client!, cluster.endpoints);
   assert.equal(code, 0, stderr);
   assert.equal(stdout, "500\n".repeat(4));
 });

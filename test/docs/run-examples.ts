@@ -26,9 +26,17 @@ export function exampleFolder(): AsyncDisposable & { readonly path: string } {
   };
 }
 
-/** Starts a program in which `endpoints` stands for the addresses of a cluster. */
+/** Lets a program that is written for the nodes of `quorate up` use `endpoints`. */
+function withEndpoints(program: string): string {
+  return program
+    .replaceAll(/(?<![\w.])connect\(\)/gu, "connect(endpoints)")
+    .replaceAll(/\["127\.0\.0\.1:7401"[^\]]*\]/gu, "endpoints");
+}
+
+/** Starts a program in which `endpoints` stands for the addresses of a cluster, if it is given any. */
 export function startExample(folder: string, program: string, endpoints: readonly string[]): ChildProcess {
-  writeFileSync(join(folder, "program.ts"), `const endpoints = ${JSON.stringify(endpoints)};\n${program}`);
+  const source = endpoints.length === 0 ? program : withEndpoints(program);
+  writeFileSync(join(folder, "program.ts"), `const endpoints = ${JSON.stringify(endpoints)};\n${source}`);
   const args = [...V8_FLAGS, ...process.execArgv, "program.ts"];
   return spawn(process.execPath, args, { cwd: folder });
 }

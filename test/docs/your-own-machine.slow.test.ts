@@ -12,8 +12,7 @@ test("the machine on the page on your own state machine runs on all nodes, and i
   const file = join(folder.path, "seats.ts");
   writeFileSync(file, machine!);
   await using cluster = await startTestCluster({ machines: [file] });
-  const here = program!.replace(/connect\(\[[^\]]*\]\)/u, "connect(endpoints)");
-  const { code, stdout, stderr } = await runExample(folder.path, here, cluster.endpoints);
+  const { code, stdout, stderr } = await runExample(folder.path, program!, cluster.endpoints);
   assert.equal(code, 0, stderr);
   assert.equal(stdout, "booked\n{ code: 'TAKEN', data: { by: 'Ann' } }\nAnn\n{ seat: 'A1', name: 'Ann' }\n");
   const tested = await runExample(folder.path, unitTest!, []);
