@@ -121,9 +121,10 @@ test("a token function makes the client use TLS for other machines", () => {
   );
 });
 
-test("a second argument is refused without its values, and so is an unknown field", () => {
+test("a second argument is refused with the right form but without its values, and so is an unknown field", () => {
   const { endpoints, platform } = createWorld();
-  const message = /^connect\(endpoints\) cannot obey a further argument \(\{ token \}\)/u;
+  const message =
+    /^connect\(endpoints\) cannot obey a further argument \(\{ token \}\)\. Pass one object, as in connect\(\{ endpoints, token \}\)/u;
   assert.throws(() => connectFrom(platform, endpoints, [{ token: "secret" }]), { code: "BAD_OPTION", message });
   assert.throws(() => connectFrom(platform, { endpoints, defaultTimeout: 1 }), /"defaultTimeoutMs" in place of/u);
 });

@@ -209,11 +209,17 @@ export function checkArguments(functionName: string, signature: Signature, value
 /**
  * For a function whose arguments another one checks.
  *
+ * @param advice - what to do with a surplus argument, if leaving it out is not the remedy.
  * @throws QuorateError `BAD_OPTION` if `values` has more than the `parameters`.
  */
-export function refuseSurplus(functionName: string, parameters: readonly string[], values: ArrayLike<unknown>): void {
+export function refuseSurplus(
+  functionName: string,
+  parameters: readonly string[],
+  values: ArrayLike<unknown>,
+  advice?: string,
+): void {
   for (let index = parameters.length; index < values.length; index++)
-    if (values[index] !== undefined) throw surplusError(functionName, parameters, index, values[index]);
+    if (values[index] !== undefined) throw surplusError(functionName, parameters, index, values[index], advice);
 }
 
 /** The message shows no value, because it may be a token. */
@@ -222,13 +228,14 @@ function surplusError(
   parameters: readonly string[],
   index: number,
   surplus: unknown,
+  advice: string = LEAVE_OUT,
 ): QuorateError {
   const isObject =
     typeof surplus === "object" && surplus !== null && Object.getPrototypeOf(surplus) === Object.prototype;
   const given = isObject ? `{ ${Object.keys(surplus).join(", ")} }` : `of the type ${typeof surplus}`;
   const message =
     `${functionName}(${parameters.join(", ")}) cannot obey a further argument (${given}). ` +
-    `${isObject && "idempotencyKey" in surplus ? USE_TRANSACT : LEAVE_OUT}. Nothing was sent.`;
+    `${isObject && "idempotencyKey" in surplus ? USE_TRANSACT : advice}. Nothing was sent.`;
   return new QuorateError("BAD_OPTION", "not-applied", message, { argument: index + 1 });
 }
 

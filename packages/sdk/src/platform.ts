@@ -6,6 +6,9 @@ import { clientEndpointOf } from "./endpoint.ts";
 import { createProvingDial } from "./proving-dial.ts";
 import { createTokenDial } from "./token-dial.ts";
 
+const PASS_ONE_OBJECT =
+  "Pass one object, as in connect({ endpoints, token }). If map passes the argument, wrap the call in an arrow function";
+
 /** What a client needs from its environment, Node or a browser. */
 export interface Platform {
   readonly clock: Clock;
@@ -37,7 +40,8 @@ export interface Platform {
 
 /** Checks the arguments of `connect`, and returns the long form of the first one. */
 export function checkConnectOptions(options: ConnectArgument, surplus: readonly unknown[]): ConnectOptions {
-  argument.checkArguments("connect", CONNECT_ARGUMENTS, [options, ...surplus]);
+  argument.checkArguments("connect", CONNECT_ARGUMENTS, [options]);
+  argument.refuseSurplus("connect", Object.keys(CONNECT_ARGUMENTS), [options, ...surplus], PASS_ONE_OBJECT);
   if (typeof options === "string") return { endpoints: options.replace(/,\s*$/, "").split(",") };
   if (!("endpoints" in options)) return { endpoints: options };
   // A token that was read from a file ends with a line break.
