@@ -1,15 +1,15 @@
 /** Tests of the small building blocks of an engine: ballots, members, quorums, entries, reads and copies. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ballotOf, nextBallot, nodeOf, quorumOf, roundOf, takesEffect } from "@quorate/paxos";
+import { ballotOf, nextBallot, nodeOf, quorumOf, counterOf, takesEffect } from "@quorate/paxos";
 import { copyOf, fingerprintOf } from "../../packages/paxos/src/copy.ts";
 import { ReadIndex } from "../../packages/paxos/src/reads/read-index.ts";
 import { configOf, incarnationOf, majorityOf, member } from "./nodes.ts";
 import { coreOf, entryOf, flexibleOf, OWN, THREE } from "./parts.ts";
 
-test("ballots are ordered by round, and name their node, up to node 1023", () => {
+test("ballots are ordered by counter, and name their node, up to node 1023", () => {
   const ballot = ballotOf(1, 1_023);
-  assert.deepEqual([roundOf(ballot), nodeOf(ballot), nextBallot(ballot, 1)], [1, 1_023, 2_049]);
+  assert.deepEqual([counterOf(ballot), nodeOf(ballot), nextBallot(ballot, 1)], [1, 1_023, 2_049]);
 });
 
 test("a member is a node together with its disk, whether it votes or not", () => {

@@ -31,7 +31,7 @@ const slots = fc.oneof(
 const ballots = fc.oneof(
   fc
     .tuple(fc.integer({ min: 0, max: 4 }), fc.integer({ min: 0, max: 4 }))
-    .map(([round, node]) => ballotOf(round, node)),
+    .map(([counter, node]) => ballotOf(counter, node)),
   fc.constantFrom(2 ** 52, 2 ** 52 + 1, 2 ** 53 - 1),
 );
 const setBytes = fc.constantFrom(

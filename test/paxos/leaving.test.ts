@@ -75,7 +75,7 @@ function reportsRemoval(votes: readonly Entry[], knownTo: number = 3): boolean {
 }
 
 test("a removed node stays while it may have a vote that counts, because it may be a member again (rule 13)", () => {
-  const vote = (slot: number, round: number): Entry => ({ ...entry(slot, "noop"), ballot: ballotOf(round, 1) });
+  const vote = (slot: number, counter: number): Entry => ({ ...entry(slot, "noop"), ballot: ballotOf(counter, 1) });
   const laterChange: Entry = { ...entry(4, "members"), bytes: encodeMembers(three) };
   const cases: readonly (readonly [what: string, votes: readonly Entry[], isRemoved: boolean])[] = [
     ["none", [], true],

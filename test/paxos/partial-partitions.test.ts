@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nodeOf, roundOf } from "@quorate/paxos";
+import { nodeOf, counterOf } from "@quorate/paxos";
 import { type Lab, labOf } from "./lab.ts";
 import type { LabNode } from "./lab-node.ts";
 import { majorityOf } from "./nodes.ts";
@@ -197,5 +197,5 @@ test("an orderly transfer is over within an election timeout, and takes nothing 
   assert.equal(lab.leader, heir);
   assert.deepEqual(lab.texts(heir.id), ["a"]);
   assert.equal(nodeOf(heir.openBallot), heir.id);
-  assert.ok(roundOf(heir.openBallot) >= roundOf(old.openBallot));
+  assert.ok(counterOf(heir.openBallot) >= counterOf(old.openBallot));
 });

@@ -22,7 +22,7 @@ export interface MemberSettings {
 
 export interface Status {
   readonly isLeader: boolean;
-  /** Raft's term, or the round of the ballot. */
+  /** Raft's term, or the ballot counter. */
   readonly term: number;
   /** The last applied index of the log. */
   readonly applied: number;

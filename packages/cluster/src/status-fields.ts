@@ -8,7 +8,7 @@ import { findPendingUpgrade, lowestVersions } from "./groups/group-upgrades.ts";
 import type { KeyedGroups } from "./groups/keyed-groups.ts";
 import type { MachineErrors } from "./machine-errors.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
-import { roundOf, showBallot } from "@quorate/paxos";
+import { counterOf, showBallot } from "@quorate/paxos";
 
 /**
  * Returns the status of one node as a flat object, which `quorate status` shows.
@@ -64,7 +64,7 @@ export function statusFields(
     voters: joinNodeIds(status.membership.members.voters),
     nonVoters: joinNodeIds(status.membership.members.nonVoters),
     ballot: showBallot(status.ballot),
-    round: roundOf(status.ballot),
+    round: counterOf(status.ballot),
     chosen: status.chosenTo,
     applied: status.appliedTo,
     revision: status.revision,

@@ -1,6 +1,6 @@
 /** For the other packages of the workspace: users cannot import this file. ../README.md has a map of the package. */
 export * from "./index.ts";
-export { NO_BALLOT, NODE_MAX, nextBallot, nodeOf, roundOf, showBallot } from "./ballot.ts";
+export { NO_BALLOT, NODE_MAX, nextBallot, nodeOf, counterOf, showBallot } from "./ballot.ts";
 export { checkMembers, decodeMembers, encodeMembers } from "./membership/members-codec.ts";
 export { VOTERS_MAX } from "./quorum/quorum.ts";
 export { InvariantError } from "./invariants.ts";

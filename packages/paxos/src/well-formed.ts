@@ -1,4 +1,4 @@
-import { type Ballot, NODE_MAX, nodeOf, roundOf } from "./ballot.ts";
+import { type Ballot, NODE_MAX, nodeOf, counterOf } from "./ballot.ts";
 import type { Entry } from "./entry.ts";
 import { decodeMembers } from "./membership/members-codec.ts";
 import { type Message, SLOT_MAX } from "./message.ts";
@@ -72,7 +72,9 @@ export function isWellFormed(message: Message): boolean {
 
 function isBallot(ballot: Ballot): boolean {
   const node = nodeOf(ballot);
-  return Number.isSafeInteger(ballot) && ballot <= BALLOT_MAX && roundOf(ballot) >= 1 && node >= 1 && node <= NODE_MAX;
+  return (
+    Number.isSafeInteger(ballot) && ballot <= BALLOT_MAX && counterOf(ballot) >= 1 && node >= 1 && node <= NODE_MAX
+  );
 }
 
 /**

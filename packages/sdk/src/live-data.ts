@@ -75,7 +75,7 @@ export interface LiveReplica {
 /** One slot in the log of one node. */
 export interface LiveSlot {
   readonly slot: number;
-  /** The ballot of this node's vote, as `round.node`. */
+  /** The ballot of this node's vote, as `counter.node`. */
   readonly ballot: string;
   /** Whether this node knows that the entry is chosen. */
   readonly isChosen: boolean;

@@ -91,7 +91,7 @@ export class ObservedCluster {
   get leader(): ObservedNode | null {
     const leaders = [...this.nodes.values()].filter(({ report }) => report?.role === "leader");
     // Two nodes may claim to lead, because a leader that was cut off does not know its successor
-    // yet. The successor has the higher round.
+    // yet. The successor has the higher ballot counter.
     leaders.sort((one, other) => Number(other.report!.round) - Number(one.report!.round));
     return leaders[0] ?? null;
   }

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { initialMembers, type Replica, type Transport } from "@quorate/log";
 import { compose, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
-import { ballotOf, ENGINE_DEFAULTS, roundOf } from "@quorate/paxos";
+import { ballotOf, ENGINE_DEFAULTS, counterOf } from "@quorate/paxos";
 import type { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { count } from "./group-client.ts";
@@ -198,7 +198,7 @@ describe("idle groups", () => {
       const [candidate, member] = NODES.filter((id) => id !== leader) as [number, number];
       const { incarnation, life, walUnit } = cluster.node(candidate).host!.status();
       const sender = { node: candidate, incarnation, life, unit: walUnit, unitAtStart: 0 };
-      const ballot = ballotOf(roundOf(cluster.replicasOf.get(group)!.get(leader)!.state().ballot) + 5, candidate);
+      const ballot = ballotOf(counterOf(cluster.replicasOf.get(group)!.get(leader)!.state().ballot) + 5, candidate);
       const message = { kind: "prepare", ballot, slotFrom: 1, chosenTo: 0 } as const;
       cluster.network.inject(candidate, member, [{ group, sender, message }]);
       cluster.time.until(

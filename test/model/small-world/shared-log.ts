@@ -11,7 +11,7 @@
  * - A read index covers every entry that was chosen before the read arrived.
  * - Log time never goes back, and stands still without a leader.
  */
-import { ballotOf, type Entry, nodeOf, roundOf } from "@quorate/paxos";
+import { ballotOf, type Entry, nodeOf, counterOf } from "@quorate/paxos";
 import { hashText, keyedFraction, Purpose } from "../../../sim/src/world/facts/keyed-random.ts";
 import type { VirtualWorld } from "../../cluster/virtual-cluster.ts";
 
@@ -49,7 +49,7 @@ export class SharedLog {
   readonly #members = new Map<number, { readonly listener: Listener; arrivalMs: number }>();
   #undecided: Uint8Array[] = [];
   #ballot = 0;
-  #round = 0;
+  #ballotCounter = 0;
   #isElecting = false;
   /** No proposal is chosen before this time. */
   #busyUntilMs = 0;
@@ -82,7 +82,7 @@ export class SharedLog {
 
   leave(node: number): void {
     if (!this.#members.delete(node)) return;
-    if (node === this.leader || !this.#hasQuorum) this.depose({ keptShare: this.#draw("kept", this.#round) });
+    if (node === this.leader || !this.#hasQuorum) this.depose({ keptShare: this.#draw("kept", this.#ballotCounter) });
   }
 
   /** Returns the log time at which the leader of `ballot` begins, which is at least `earliestMs`. */
@@ -153,13 +153,13 @@ export class SharedLog {
   #electSoon({ successor = 0, gapMs }: Omit<Succession, "keptShare">): void {
     if (this.#ballot !== 0 || this.#isElecting) return;
     this.#isElecting = true;
-    const usualMs = this.#round === 0 ? FIRST_ELECTION_MS : this.#delayMs("election", this.#round);
+    const usualMs = this.#ballotCounter === 0 ? FIRST_ELECTION_MS : this.#delayMs("election", this.#ballotCounter);
     this.#world.time.after(gapMs ?? usualMs, () => {
       this.#isElecting = false;
       if (!this.#hasQuorum) return;
       const nodes = [...this.#members.keys()];
-      const drawn = nodes[Math.floor(this.#draw("leader", this.#round) * nodes.length)]!;
-      this.#ballot = ballotOf(++this.#round, this.has(successor) ? successor : drawn);
+      const drawn = nodes[Math.floor(this.#draw("leader", this.#ballotCounter) * nodes.length)]!;
+      this.#ballot = ballotOf(++this.#ballotCounter, this.has(successor) ? successor : drawn);
       this.#tellAll();
     });
   }
@@ -174,7 +174,7 @@ export class SharedLog {
 
   #tell(node: number): void {
     const view = { ballot: this.#ballot, chosenTo: this.entries.length };
-    const delayMs = node === this.leader ? 0 : this.#delayMs("follower", node, view.chosenTo + roundOf(view.ballot));
+    const delayMs = node === this.leader ? 0 : this.#delayMs("follower", node, view.chosenTo + counterOf(view.ballot));
     this.#send(node, delayMs, (listener) => listener.hear(view));
   }
 

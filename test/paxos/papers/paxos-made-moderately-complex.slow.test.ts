@@ -10,7 +10,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ballotOf, ENGINE_DEFAULTS, type Learn, roundOf, showBallot } from "@quorate/paxos";
+import { ballotOf, ENGINE_DEFAULTS, type Learn, counterOf, showBallot } from "@quorate/paxos";
 import { LoneEngine, only, promiseOf, shown, voteFor } from "../lone-engine.ts";
 import { majorityOf } from "../nodes.ts";
 import { type Lab, labOf } from "../lab.ts";
@@ -212,7 +212,7 @@ test("section 2, leaders: who is preempted gives its ballot up, and tries next a
   assert.equal(lone.openBallot, 0);
   const [prepare] = only(lone.campaign(), "prepare");
   assert.ok(prepare!.ballot > ballotOf(7, 3), showBallot(prepare!.ballot));
-  assert.equal(roundOf(prepare!.ballot), 8);
+  assert.equal(counterOf(prepare!.ballot), 8);
 });
 
 test("section 2, replicas: commands are performed in slot order, each slot once, whatever order decisions come in and how often", () => {
@@ -295,11 +295,11 @@ test("section 2, reconfiguration: nothing is proposed in a slot whose configurat
 test("section 3: leaders that preempt each other back off, and one of them gets through", () => {
   const lab = labOf(majorityOf(1, 2, 3, 4, 5));
   for (let round = 0; round < 5; round++) for (const node of lab.nodes) campaign(lab, node.id);
-  const rounds = roundOf(lab.highest);
+  const rounds = counterOf(lab.highest);
   lab.run(3_000);
   const open = lab.nodes.filter((node) => node.openBallot > 0);
   assert.equal(open.length, 1);
-  assert.ok(roundOf(lab.highest) <= rounds + 3, `${roundOf(lab.highest) - rounds} more rounds`);
+  assert.ok(counterOf(lab.highest) <= rounds + 3, `${counterOf(lab.highest) - rounds} more rounds`);
 });
 
 test("section 4, state reduction: an acceptor keeps one vote a slot, and reports no other", () => {

@@ -7,7 +7,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ballotOf, nodeOf, type Quorum, quorumOf, roundOf, SynodAcceptor, SynodProposer } from "@quorate/paxos";
+import { ballotOf, nodeOf, type Quorum, quorumOf, counterOf, SynodAcceptor, SynodProposer } from "@quorate/paxos";
 import { LoneEngine, only, promiseOf, shown, voteFor } from "../lone-engine.ts";
 import { incarnationOf, majorityOf } from "../nodes.ts";
 import { textOf } from "../batches.ts";
@@ -82,12 +82,12 @@ test("section 2.2, P1a: an acceptor votes in a ballot if and only if it answered
 test("section 2.2, P2: once a value is chosen, every higher ballot that gets votes asks for that value", () => {
   const all = acceptors();
   assert.deepEqual(ballotAt(all, ballotOf(1, 1), "a", [1, 2], [1, 2]), { asked: "a", chosen: true });
-  for (const [round, promising] of [
+  for (const [counter, promising] of [
     [2, [2, 3]],
     [3, [1, 3]],
     [4, [1, 2]],
   ] as const)
-    assert.deepEqual(ballotAt(all, ballotOf(round, 3), `own ${round}`, promising, promising), {
+    assert.deepEqual(ballotAt(all, ballotOf(counter, 3), `own ${counter}`, promising, promising), {
       asked: "a",
       chosen: true,
     });
@@ -130,9 +130,9 @@ test("section 2.2, phase 1: a promise tells the vote of the highest ballot below
 
 test("section 2.2: an acceptor need remember one vote and one promise, however many ballots it took part in", () => {
   const lone = new LoneEngine(1, three);
-  for (let round = 1; round <= 50; round++) {
-    const ballot = ballotOf(round, 2);
-    const entries = [voteFor(`value ${round}`, 1, ballot)];
+  for (let counter = 1; counter <= 50; counter++) {
+    const ballot = ballotOf(counter, 2);
+    const entries = [voteFor(`value ${counter}`, 1, ballot)];
     lone.hear(2, { kind: "prepare", ballot, slotFrom: 1, chosenTo: 0 });
     lone.hear(2, { kind: "accept", ballot, startSlot: 1, entries, ackFrom: 1, ackTo: 0 });
   }
@@ -185,12 +185,12 @@ test("section 2.3: a value may be chosen and nobody know; a new ballot finds it 
 
 test("section 2.4: two proposers can keep each other from ever getting a value chosen; one alone gets through", () => {
   const all = acceptors();
-  for (let round = 1; round <= 100; round++) {
-    const proposer = round % 2 === 0 ? 1 : 2;
-    const before = ballotAt(all, ballotOf(round, proposer), "a", [1, 2, 3], []);
+  for (let counter = 1; counter <= 100; counter++) {
+    const proposer = counter % 2 === 0 ? 1 : 2;
+    const before = ballotAt(all, ballotOf(counter, proposer), "a", [1, 2, 3], []);
     assert.notEqual(before.asked, null);
-    for (const acceptor of all) acceptor.prepare(ballotOf(round + 1, 3 - proposer));
-    for (const acceptor of all) assert.equal(acceptor.accept(ballotOf(round, proposer), "a"), false);
+    for (const acceptor of all) acceptor.prepare(ballotOf(counter + 1, 3 - proposer));
+    for (const acceptor of all) assert.equal(acceptor.accept(ballotOf(counter, proposer), "a"), false);
   }
   assert.equal(ballotAt(all, ballotOf(102, 1), "a", [1, 2], [1, 2]).chosen, true);
 });
@@ -252,7 +252,7 @@ test("section 2.5: proposers draw from disjoint sets of numbers, and one that re
       campaign(lab, node.id);
       const { promised } = node.engine.output();
       assert.equal(nodeOf(promised), node.id);
-      assert.equal(used.has(promised), false, `ballot ${roundOf(promised)}.${node.id} is used twice`);
+      assert.equal(used.has(promised), false, `ballot ${counterOf(promised)}.${node.id} is used twice`);
       used.add(promised);
       lab.restart(node);
     }

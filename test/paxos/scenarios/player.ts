@@ -337,10 +337,10 @@ export class Player {
   }
 }
 
-/** Parses a ballot: `2.1` is round 2 of node 1. */
+/** Parses a ballot: `2.1` is counter 2 of node 1. */
 function ballotIn(text: string): Ballot {
-  const [round, node] = text.split(".").map(Number) as [number, number];
-  return ballotOf(round, node);
+  const [counter, node] = text.split(".").map(Number) as [number, number];
+  return ballotOf(counter, node);
 }
 
 /** Returns the directions of a link: `1-2` is both, `1>2` is one. */

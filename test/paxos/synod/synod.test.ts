@@ -7,8 +7,8 @@ import { ballotOf, type Quorum, quorumOf, SynodAcceptor, SynodProposer } from "@
 import { incarnationOf, majorityOf } from "../nodes.ts";
 
 const quorum: Quorum = quorumOf(majorityOf(1, 2, 3));
-const proposer = (round: number, node: number, wish: string, of: Quorum = quorum): SynodProposer<string> =>
-  new SynodProposer(ballotOf(round, node), of, wish);
+const proposer = (counter: number, node: number, wish: string, of: Quorum = quorum): SynodProposer<string> =>
+  new SynodProposer(ballotOf(counter, node), of, wish);
 
 test("an acceptor promises the same ballot again, a higher one, and no lower one", () => {
   const acceptor = new SynodAcceptor<string>();

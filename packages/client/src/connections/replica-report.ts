@@ -107,9 +107,9 @@ export interface ReplicaReport {
   /** Ids of the current voters, as far as this replica knows, separated by spaces. */
   readonly voters?: string;
   readonly nonVoters?: string;
-  /** The highest ballot that this replica promised, as `round.node`. */
+  /** The highest ballot that this replica promised, as `counter.node`. */
   readonly ballot?: string;
-  /** The round of `ballot`. */
+  /** The counter of `ballot`. */
   readonly round?: number;
   /** The last slot that this replica knows to be chosen. */
   readonly chosen?: number;

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { type Image, splitImage } from "@quorate/machine";
-import { ballotOf, type MembershipEpoch, type Members, roundOf } from "@quorate/paxos";
+import { ballotOf, type MembershipEpoch, type Members, counterOf } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { encodeSnapshot } from "../format/encode-snapshot.ts";
 import { writeSnapshotFile } from "../store/snapshot-file.ts";
@@ -94,7 +94,7 @@ function writeSnapshot(
  */
 export function restoredHead(head: SnapshotHead, members: Members, revision: number): SnapshotHead {
   const highestOldBallot = Math.max(head.orderState.origin, head.membership.floor);
-  const membership: MembershipEpoch = { members, slot: head.slot, floor: ballotOf(roundOf(highestOldBallot) + 1, 1) };
+  const membership: MembershipEpoch = { members, slot: head.slot, floor: ballotOf(counterOf(highestOldBallot) + 1, 1) };
   return { ...head, membership, orderState: { ...head.orderState, tookEffect: false }, revision };
 }
 

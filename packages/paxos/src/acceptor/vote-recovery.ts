@@ -21,19 +21,19 @@
  *
  * Source: B. Liskov, J. Cowling, *Viewstamped Replication Revisited*, section 4.3.
  */
-import { type Ballot, ballotOf, NO_BALLOT, roundOf } from "../ballot.ts";
+import { type Ballot, ballotOf, NO_BALLOT, counterOf } from "../ballot.ts";
 import type { Core } from "../core.ts";
 import type { MembershipEpoch } from "../membership/members.ts";
 import type { PreVoteAnswer, ReadBound } from "../message.ts";
 import type { Peer } from "../peers.ts";
 import { EAGER_TOKEN } from "../reads/read-index.ts";
 
-/** A poll is a pre-vote in a round above this one. No campaign gets that far. */
-const POLL_ROUND_MIN = 2 ** 40;
+/** A poll is a pre-vote with a ballot counter above this one. No campaign gets that far. */
+const POLL_COUNTER_MIN = 2 ** 40;
 
 /** Whether a pre-vote in `ballot` is a poll. */
 export function isPoll(ballot: Ballot): boolean {
-  return roundOf(ballot) >= POLL_ROUND_MIN;
+  return counterOf(ballot) >= POLL_COUNTER_MIN;
 }
 
 type Process = Pick<Peer, "node" | "incarnation" | "life">;
@@ -157,7 +157,7 @@ export class VoteRecovery {
   private get pollBallot(): Ballot {
     const { life, self } = this.core.config;
     const offset = (life % 2 ** 32) * 2 ** 8 + this.survey.number;
-    return ballotOf(POLL_ROUND_MIN + offset, self);
+    return ballotOf(POLL_COUNTER_MIN + offset, self);
   }
 }
 

@@ -21,7 +21,7 @@ const BUFFER_BYTES_MAX = 64 * 1024;
 export interface TracedSlot {
   readonly slot: number;
   readonly words: string;
-  /** The ballot of this node's vote, as `round.node`. */
+  /** The ballot of this node's vote, as `counter.node`. */
   readonly ballot: string;
   readonly bytes: number;
   /** Whether this node knows that the entry is chosen. */

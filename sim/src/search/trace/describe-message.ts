@@ -6,7 +6,7 @@ function describeSlots(from: number, to: number): string {
   return from === to ? `slot ${from}` : `slots ${from} to ${to}`;
 }
 
-/** Describes a message between nodes in a few words. Ballots are shown as `round.node`. */
+/** Describes a message between nodes in a few words. Ballots are shown as `counter.node`. */
 export function describeMessage(message: PeerMessage): string {
   switch (message.kind) {
     case "pre-vote":

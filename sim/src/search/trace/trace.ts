@@ -67,7 +67,7 @@ export interface TraceEvent {
   /** The group of a vote, promise or chosen value; 1 for other events. */
   readonly group: number;
   readonly slot: number;
-  /** The ballot as `round.node`, for example `7.2`. */
+  /** The ballot as `counter.node`, for example `7.2`. */
   readonly ballot: string;
   /** A short name for the value of a slot. Equal values have equal names. */
   readonly value: string;

@@ -9,8 +9,9 @@ export const ballotUsedTwice: readonly Mutant[] = [
       WITHOUT_CAMPAIGN_BALLOT_ASSERTION,
       {
         file: "packages/paxos/src/ballot.ts",
-        anchor: "  const sameRound = ballotOf(roundOf(above), node);",
-        replacement: "  if (nodeOf(above) === node) return above;\n  const sameRound = ballotOf(roundOf(above), node);",
+        anchor: "  const sameCounter = ballotOf(counterOf(above), node);",
+        replacement:
+          "  if (nodeOf(above) === node) return above;\n  const sameCounter = ballotOf(counterOf(above), node);",
       },
       {
         file: "packages/paxos/src/create-engine.ts",
@@ -28,7 +29,7 @@ export const ballotUsedTwice: readonly Mutant[] = [
   },
   {
     id: "4b",
-    what: "A node compares only the rounds of ballots, so it promises the ballots of two candidates in one round.",
+    what: "A node compares only the counters of ballots, so it promises the ballots of two candidates with one counter.",
     patches: [
       WITHOUT_PROMISED_BALLOT_ASSERTION,
       WITHOUT_CAMPAIGN_BALLOT_ASSERTION,
