@@ -619,7 +619,7 @@ describe("an open leader", () => {
     assert.deepEqual(slotsOf(node.chosen), [1]);
   });
 
-  it("resigns if a living member claims a higher ballot", () => {
+  it("resigns if a living member's notice has a higher ballot", () => {
     for (const [report, resigns] of [
       [reportOf(2, { claimedBallot: HIGH }), true],
       [reportOf(2, { claimedBallot: HIGH, isAlive: false }), false],

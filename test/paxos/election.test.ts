@@ -38,7 +38,7 @@ function createNode(members = THREE, durable: Partial<DurableState> = {}, config
     election,
     at,
     follow: (nowMs = 0, life = 1, ballot = LOW) => at(nowMs).onLeaderMessage(peerOf(core, 2, { life }), ballot),
-    /** Reports the claim of node 2. */
+    /** Reports the leadership notice of node 2. */
     report: (nowMs: number, fields: Partial<NodeReport> = {}) =>
       at(nowMs).hear(reportOf(2, { heardMs: nowMs, claimedBallot: LOW, ...fields })),
     /** Returns the ballot of the pre-vote that begins at this time; 0 if none does. */
@@ -150,7 +150,7 @@ test("a pre-vote ends with any sign of a leader, and with a failover", () => {
   }
 });
 
-test("the next ballot is above every ballot that a leader, a claim or an answer has named", () => {
+test("the next ballot is above every ballot that a leader, a leadership notice or an answer has named", () => {
   const { core, election, follow, report, answer } = createNode();
   follow(0, 1, HIGH);
   follow(0, 1, LOW);
@@ -241,8 +241,8 @@ test("after a failed campaign or a failover, the next pre-vote comes soon", () =
   assert.deepEqual(takeEvents(core), []);
 });
 
-test("a follower needs no timer while the process that it follows is alive and claims its ballot", () => {
-  for (const [fields, reliesOnClaim] of [
+test("a follower needs no timer while the process that it follows is alive and repeats its notice", () => {
+  for (const [fields, reliesOnNotice] of [
     [{}, true],
     [{ isAlive: false }, false],
     [{ life: 2 }, false],
@@ -253,11 +253,11 @@ test("a follower needs no timer while the process that it follows is alive and c
     follow();
     report(10, fields);
     follow(20);
-    assert.equal(election.dueMs === Infinity, reliesOnClaim);
+    assert.equal(election.dueMs === Infinity, reliesOnNotice);
   }
 });
 
-test("a claim no longer counts after a message of another process or ballot, a higher promise, or a suspicion", () => {
+test("a leadership notice no longer counts after a message of another process or ballot, a higher promise, or a suspicion", () => {
   const endings: ((node: ReturnType<typeof createNode>) => void)[] = [
     ({ follow }) => follow(20, 2),
     ({ follow }) => follow(20, 1, HIGH),
@@ -273,7 +273,7 @@ test("a claim no longer counts after a message of another process or ballot, a h
   }
 });
 
-test("a claim that is withdrawn starts the election, but one that was never made does not", () => {
+test("a leadership notice that is withdrawn starts the election, but one that was never sent does not", () => {
   const { election, follow, report } = createNode();
   follow();
   report(10, { claimedBallot: 0 });

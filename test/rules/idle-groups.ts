@@ -21,7 +21,7 @@ export const IDLE_GROUPS: readonly Removal[] = [
     without: "a node relies on a leader although it has promised a higher ballot",
     patches: [
       {
-        file: "packages/paxos/src/acceptor/followed-claim.ts",
+        file: "packages/paxos/src/acceptor/followed-notice.ts",
         anchor: "this.ballot >= this.core.acceptor.promised;",
         replacement: "this.ballot >= Math.min(0, this.core.acceptor.promised);",
       },

@@ -28,7 +28,7 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: LOG_CLOCK,
-        anchor: "  return lastBatch.origin === claim.ballot && voters.some(isLeader);\n",
+        anchor: "  return lastBatch.origin === notice.ballot && voters.some(isLeader);\n",
         replacement: "  return lastBatch.slot > 0 || voters.some(isLeader);\n",
       },
     ],

@@ -52,7 +52,7 @@ export type {
   DigestReport,
   FormedMember,
   Forming,
-  LeaderClaim,
+  LeadershipNotice,
   NodeAddress,
   NodeHeartbeat,
   OldCopy,

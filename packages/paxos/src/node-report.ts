@@ -23,14 +23,14 @@ export interface NodeReport {
   /** The part of `silentMsMax` that is no delay, because the process sends heartbeats only rarely. The default is 0. */
   readonly slackMs?: number;
   /**
-   * The ballot in which the process claims to be the open leader of this group; 0 if it does not.
+   * The ballot of the process's leadership notice for this group; 0 if it is not the open leader.
    */
   readonly claimedBallot: Ballot;
   /** The slot of the membership that the process uses as leader of this group. */
   readonly membersSlot: number;
   /**
-   * The last ballot for which the process has confirmed that it knows this node's own claim to lead
-   * this group; 0 if there is none.
+   * The last ballot for which the process has confirmed that it knows this node's own leadership
+   * notice for this group; 0 if there is none.
    */
   readonly confirmedBallot: Ballot;
 }

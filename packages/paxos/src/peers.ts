@@ -67,7 +67,7 @@ export interface Peer {
   isAlive: boolean;
   /** When its node was last heard, if a report in this node's ballot has called it dead; otherwise Infinity. */
   silentSinceMs: number;
-  /** The last ballot of this node for which the peer has confirmed the claim (see `NodeReport`). */
+  /** The last ballot of this node for which the peer has confirmed the leadership notice (see `NodeReport`). */
   confirmedBallot: Ballot;
 }
 

@@ -15,7 +15,7 @@ const TTL_MS = 10_000;
 const DRIFT = 0.01;
 /** The longest time without a leader in one change, in milliseconds. */
 const ELECTIONS_MS_MAX = 5_000;
-/** How long a new process needs to start and to receive the claims of the others. */
+/** How long a new process needs to start and to receive the leadership notices of the others. */
 const HEARD_MS = 300;
 /** The least time for which a paused leader is stopped. An election timeout that has grown after a fault may be longer. */
 const PAUSE_MS = 4_000;

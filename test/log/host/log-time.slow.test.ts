@@ -148,7 +148,7 @@ describe("log time", () => {
     const [deposed, other] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
     const { incarnation } = cluster.node(deposed).host!.status();
     // It opened before the session, in a higher ballot that chose nothing. Its clock is an hour ahead.
-    const claim = { group: 1, ballot: openBallot + 1_024, openedTo: 1, logOffsetMs: 3_600_000, membersSlot: 0 };
+    const notice = { group: 1, ballot: openBallot + 1_024, openedTo: 1, logOffsetMs: 3_600_000, membersSlot: 0 };
     const sender = { node: deposed, incarnation, life: 1, unit: 0, unitAtStart: 0 };
     const heartbeat = {
       kind: "node-heartbeat",
@@ -159,7 +159,7 @@ describe("log time", () => {
       heardVersion: 0,
     } as const;
     for (const to of [deposed, other]) {
-      cluster.network.inject(deposed, to, [{ group: 0, sender, message: { ...heartbeat, claims: [claim] } }]);
+      cluster.network.inject(deposed, to, [{ group: 0, sender, message: { ...heartbeat, claims: [notice] } }]);
     }
     cluster.kill(leader);
     cluster.awaitLeader(leader);

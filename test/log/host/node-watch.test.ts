@@ -13,7 +13,7 @@ class Watcher {
   readonly sent: NodeHeartbeat[] = [];
   /** The groups that were woken since the last call of `takeWoken`; 0 stands for all groups. */
   readonly #woken = new Set<number>();
-  /** By group: the last log time that was reported to its replica because a claim ended. */
+  /** By group: the last log time that was reported to its replica because a notice ended. */
   readonly endedMs = new Map<number, number>();
   readonly watch: NodeWatch;
   greetings = 0;
@@ -48,7 +48,7 @@ class Watcher {
 
   /** Begins or ends (with ballot 0) to lead a group. */
   lead(group: number, ballot: number, membersSlot: number = 0): void {
-    this.watch.setOwnClaim({ group, ballot, openedTo: 7, logOffsetMs: 0, membersSlot });
+    this.watch.setOwnNotice({ group, ballot, openedTo: 7, logOffsetMs: 0, membersSlot });
   }
 
   /** Runs turns until the next heartbeat is sent, and returns it. */
@@ -65,14 +65,14 @@ class Watcher {
     return woken;
   }
 
-  /** The ballots in which the other node claims to lead, by group. */
+  /** The ballots in which the other node says that it leads, by group. */
   get heard(): ReadonlyMap<number, number> {
-    const claims = [...this.watch.all()].flatMap((process) => [...process.claims.values()]);
-    return new Map(claims.map(({ group, ballot }) => [group, ballot]));
+    const notices = [...this.watch.all()].flatMap((process) => [...process.notices.values()]);
+    return new Map(notices.map(({ group, ballot }) => [group, ballot]));
   }
 }
 
-/** Exchanges heartbeats without loss until both sides have all claims, and returns what `to` has heard. */
+/** Exchanges heartbeats without loss until both sides have all notices, and returns what `to` has heard. */
 function heardAfter(time: TestTime, from: Watcher, to: Watcher): ReadonlyMap<number, number> {
   for (let round = 0; round < 8; round++) exchange(time, from, to);
   return to.heard;
@@ -84,7 +84,7 @@ function exchange(time: TestTime, one: Watcher, other: Watcher): void {
 }
 
 describe("heartbeats between nodes", () => {
-  it("The leader of an old log is ignored once its group was created anew, whenever its claim arrives.", () => {
+  it("The leader of an old log is ignored once its group was created anew, whenever its notice arrives.", () => {
     const time = new TestTime();
     const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
     leader.lead(2, 9);
@@ -97,7 +97,7 @@ describe("heartbeats between nodes", () => {
     assert.deepEqual([other.watch.leaders(), other.watch.leaderOf(2)], [new Map([[4, 1]]), undefined]);
   });
 
-  it("Claims arrive completely if half of the heartbeats are lost, repeated or reordered.", () => {
+  it("Notices arrive completely if half of the heartbeats are lost, repeated or reordered.", () => {
     const random = seededRandom(7);
     const time = new TestTime();
     const leader = new Watcher(time, 1, 101);
@@ -121,11 +121,11 @@ describe("heartbeats between nodes", () => {
         else if (choice > 0.25) to.watch.receive(from.sender, from.sent[Math.floor(random() * from.sent.length)]!);
       }
     }
-    assert.ok(expected.size > 1_024, "the claims do not fit into one heartbeat");
+    assert.ok(expected.size > 1_024, "the notices do not fit into one heartbeat");
     assert.deepEqual(heardAfter(time, leader, other), expected);
   });
 
-  it("Claims end with the process that made them.", () => {
+  it("Notices end with the process that made them.", () => {
     const time = new TestTime();
     const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
     leader.lead(2, 5);
@@ -136,7 +136,7 @@ describe("heartbeats between nodes", () => {
     assert.deepEqual(heardAfter(time, next, other), new Map([[1, 9]]));
   });
 
-  it("A new process gets all claims.", () => {
+  it("A new process gets all notices.", () => {
     const time = new TestTime();
     const leader = new Watcher(time, 1, 101);
     leader.lead(2, 5);
@@ -144,7 +144,7 @@ describe("heartbeats between nodes", () => {
     assert.deepEqual(heardAfter(time, leader, new Watcher(time, 2, 104)), new Map([[2, 5]]));
   });
 
-  it("A group is woken only if a claim for it has changed.", () => {
+  it("A group is woken only if a notice for it has changed.", () => {
     const time = new TestTime();
     const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
     leader.lead(2, 5);
@@ -206,7 +206,7 @@ describe("heartbeats between nodes", () => {
     assert.equal(isAlive(), true);
   });
 
-  it("The replica gets the log time that a leader had reached when its claim ended.", () => {
+  it("The replica gets the log time that a leader had reached when its notice ended.", () => {
     const time = new TestTime();
     const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
     leader.lead(2, 5);
@@ -221,7 +221,7 @@ describe("heartbeats between nodes", () => {
     assert.deepEqual(other.endedMs.get(3), lastClockMs);
   });
 
-  it("A leader knows when the other node has confirmed its claim.", () => {
+  it("A leader knows when the other node has confirmed its notice.", () => {
     const time = new TestTime();
     const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
     const confirmed = (): number => [...leader.watch.all()][0]!.confirmedBallot(2);
@@ -244,7 +244,7 @@ describe("a watch of one other node", () => {
     return { time, one: new Watcher(time, 1, 101), other: new Watcher(time, 2, 102) };
   }
 
-  it("Takes no claims from a heartbeat that is old, repeated, or lacks earlier changes.", () => {
+  it("Takes no notices from a heartbeat that is old, repeated, or lacks earlier changes.", () => {
     const { time, one, other } = createPair();
     const [older, newer] = [5, 6].map((ballot) => (other.lead(1, ballot), other.beat(time)));
     one.watch.receive(other.sender, newer!);
@@ -270,7 +270,7 @@ describe("a watch of one other node", () => {
     assert.ok(changes(() => watch.suspect(2)));
   });
 
-  it("Names no leader for a claim that has ended, and this node for its higher ballot.", () => {
+  it("Names no leader for a notice that has ended, and this node for its higher ballot.", () => {
     const { time, one, other } = createPair();
     one.lead(1, 6);
     other.lead(1, 5);

@@ -112,7 +112,7 @@ for (const { intervalMs, pauseMs } of [
 
 test("a distant node learns of a new leader with the next interval, and the heartbeats become rare again", () => {
   const watches = new Watches(13);
-  watches.at(1).setOwnClaim({ group: 2, ballot: 5, openedTo: 0, logOffsetMs: 0, membersSlot: 0 });
+  watches.at(1).setOwnNotice({ group: 2, ballot: 5, openedTo: 0, logOffsetMs: 0, membersSlot: 0 });
   watches.run(2 * heartbeatMs);
   assert.equal(watches.at(2).leaderOf(2), 1);
   watches.run(4 * heartbeatMs);

@@ -69,7 +69,7 @@ test("nodes at rest notice a silent leader within an election timeout", () => {
   const leader = cluster.node(1).replica!.state().leader;
   const other = cluster.node((leader % 3) + 1).host!;
   cluster.isolate(leader);
-  cluster.time.until("its claim counts no more", () => other.leaders().get(1) !== leader, 302);
+  cluster.time.until("its leadership notice counts no more", () => other.leaders().get(1) !== leader, 302);
 });
 
 test("with a long election timeout, calm nodes are not silent for the second after which placement doubts them", () => {

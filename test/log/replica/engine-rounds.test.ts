@@ -40,7 +40,7 @@ test("when a ballot ends, its proposals have an unknown outcome, and other comma
     engine.standby = { state: "waiting" };
     submit(2);
     turn(output);
-    return [takeAnswers().join(), replica.state().openBallot, replica.claim.ballot];
+    return [takeAnswers().join(), replica.state().openBallot, replica.notice.ballot];
   };
   const next = OPEN_BALLOT + 1_024;
   assertCases(outcomeOf, [

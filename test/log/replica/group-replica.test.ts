@@ -79,7 +79,7 @@ test("a leader that ends refuses its requests, with an unknown outcome only if t
   turn({ chosen: [batchAt(1)] });
   submit(2);
   assert.deepEqual(
-    [replica.replayBytes > 0, replica.claim.ballot, replica.state().standby],
+    [replica.replayBytes > 0, replica.notice.ballot, replica.state().standby],
     [true, OPEN_BALLOT, engine.standby],
   );
   context.auditBudget.set(2, 1e6);
@@ -94,7 +94,7 @@ test("a leader that ends refuses its requests, with an unknown outcome only if t
   assert.deepEqual(takeAnswers(), ["LOG_FAILED unknown", "LOG_FAILED not-applied", "LOG_FAILED not-applied"]);
   const { openBallot, waiting, watchers, standby } = replica.state();
   assert.deepEqual([leaders, openBallot, waiting, watchers, standby], [[1, 0], 0, 0, 0, null]);
-  assert.deepEqual([replica.claim.ballot, replica.replayBytes, replica.nextTurnMs(0)], [0, 0, Infinity]);
+  assert.deepEqual([replica.notice.ballot, replica.replayBytes, replica.nextTurnMs(0)], [0, 0, Infinity]);
   assert.ok(context.auditBudget.periodMs(2) < periodMs);
 });
 

@@ -7,7 +7,7 @@ import type { PeerDirectory } from "../replica/context/peer-directory.ts";
 import type { ReadTurns } from "../replica/context/read-turns.ts";
 import type { Pressure } from "../replica/context/replica-context.ts";
 import type { NodeStore } from "../store/group-store.ts";
-import type { LeaderClaim } from "../transport/transport.ts";
+import type { LeadershipNotice } from "../transport/transport.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 import type { DiskSpace } from "./upkeep/disk-space.ts";
 import type { HostOptions } from "./host-options.ts";
@@ -43,10 +43,10 @@ export interface GroupsContext extends SnapshotTransfers {
   /** Called when a replica has started. */
   onStarted(): void;
   /**
-   * Called when this node no longer takes part in a group. `claim` says that the replica does not
+   * Called when this node no longer takes part in a group. `notice` says that the replica does not
    * lead the group; `null` if the replica had not started.
    */
-  onLeft(group: number, claim: LeaderClaim | null): void;
+  onLeft(group: number, notice: LeadershipNotice | null): void;
   /** Stops the node. */
   fail(error: QuorateError): void;
 }

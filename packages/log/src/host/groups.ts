@@ -17,7 +17,7 @@ import { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ReplicaContext, ReplicaStart } from "../replica/context/replica-context.ts";
 import { findStartingPoint } from "../replica/starting-point.ts";
-import type { LeaderClaim } from "../transport/transport.ts";
+import type { LeadershipNotice } from "../transport/transport.ts";
 import type { RecoveredGroup, SnapshotHead } from "../wal/group-log.ts";
 import { entryBytesMax } from "../wal/limits.ts";
 import { GroupStore } from "../store/group-store.ts";
@@ -159,14 +159,14 @@ export class Groups {
     replica.end(leftGroup(group));
     this.#leaving.leave(group, replica, (durable) => {
       this.#context.folder.log.groups.set(group, { durable, hasLeft: true });
-      this.#close(options, replica.claim);
+      this.#close(options, replica.notice);
     });
   }
 
   /** Makes a group that this node has left ready to be opened again. */
-  #close({ group, onLeft }: KeptOptions, claim: LeaderClaim | null): void {
+  #close({ group, onLeft }: KeptOptions, notice: LeadershipNotice | null): void {
     this.#requestedGroups.delete(group);
-    this.#context.onLeft(group, claim);
+    this.#context.onLeft(group, notice);
     if (onLeft !== undefined) this.#context.callbacks.add(() => onLeft(), null, undefined);
   }
 

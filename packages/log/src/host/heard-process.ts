@@ -1,8 +1,8 @@
 import { type Ballot, ElectionTimeout, type Sender } from "@quorate/paxos";
 import type { HeardNode } from "../replica/context/heard-nodes.ts";
-import type { LeaderClaim } from "../transport/transport.ts";
+import type { LeadershipNotice } from "../transport/transport.ts";
 import type { HostOptions } from "./host-options.ts";
-import type { OwnClaims } from "./own-claims.ts";
+import type { OwnNotices } from "./own-notices.ts";
 
 /** The longest pause between rare or calm heartbeats. After a second, the link is pinged, and placement takes a node for silent. */
 export const RARE_MS = 800;
@@ -23,12 +23,12 @@ export class HeardProcess implements HeardNode {
   /** The part of the present silence that does not count towards the timeout. */
   slackMs = 0;
   /**
-   * The other process numbers the changes of its claims. This map includes all changes up to number
+   * The other process numbers the changes of its leadership notices. This map includes all changes up to number
    * `version`.
    */
-  readonly claims: Map<number, LeaderClaim> = new Map();
+  readonly notices: Map<number, LeadershipNotice> = new Map();
   version = 0;
-  /** Number of the last change of this process's own claims that the other process has received. */
+  /** Number of the last change of this process's own leadership notices that the other process has received. */
   knownVersion = 0;
   /** Whether the other process has confirmed a heartbeat of this one. */
   hasConfirmed = false;
@@ -44,7 +44,7 @@ export class HeardProcess implements HeardNode {
   allowedRareMs: number = -Infinity;
   /** The previous process of the same node. Late messages from it must be ignored. */
   readonly previousLife: number;
-  readonly #ownClaims: OwnClaims;
+  readonly #ownNotices: OwnNotices;
   readonly #timeout: ElectionTimeout;
   readonly #heartbeatMs: number;
   /** By how much the heartbeats of a calm process may be further apart. */
@@ -55,14 +55,14 @@ export class HeardProcess implements HeardNode {
     from: Sender,
     previousLife: number,
     nowMs: number,
-    ownClaims: OwnClaims,
+    ownNotices: OwnNotices,
     protocol: HostOptions["protocol"],
   ) {
     const { electionTimeoutMs, heartbeatMs } = protocol;
     this.from = from;
     this.previousLife = previousLife;
     this.heardMs = nowMs;
-    this.#ownClaims = ownClaims;
+    this.#ownNotices = ownNotices;
     this.#timeout = new ElectionTimeout(electionTimeoutMs, heartbeatMs);
     this.#timeoutMs = electionTimeoutMs;
     this.#heartbeatMs = heartbeatMs;
@@ -81,7 +81,7 @@ export class HeardProcess implements HeardNode {
   }
 
   confirmedBallot(group: number): Ballot {
-    return this.#ownClaims.confirmedBallot(group, this.knownVersion);
+    return this.#ownNotices.confirmedBallot(group, this.knownVersion);
   }
 
   /** Records that a heartbeat has arrived. Returns whether the process was not alive before. */

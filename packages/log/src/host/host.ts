@@ -418,7 +418,7 @@ class RunningHost implements Host {
         groups.fail(group, thrown);
         if (this.#state !== "running") return;
       }
-      if (replica !== undefined) nodeWatch.setOwnClaim(replica.claim);
+      if (replica !== undefined) nodeWatch.setOwnNotice(replica.notice);
       this.#schedule.setDue(group, replica?.nextTurnMs(nowMs) ?? Infinity, nowMs);
     }
     if (woken.size > 0) upkeep.noteWork();
@@ -619,9 +619,9 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     idleTimes,
     timeline: () => fence.current,
     onStarted: () => scrubber.reschedule(),
-    onLeft: (group, claim) => {
+    onLeft: (group, notice) => {
       pendingGroups.remove(group);
-      if (claim !== null) nodeWatch.setOwnClaim(claim);
+      if (notice !== null) nodeWatch.setOwnNotice(notice);
     },
   });
   const formation = new ClusterFormation(folder.identity, { ...shared, isEnded: () => stopError() !== null });
@@ -648,7 +648,7 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
 }
 
 function measureIdleTimes(nodeWatch: NodeWatch, groups: Groups): readonly IdleTime[] {
-  nodeWatch.reportClaims();
+  nodeWatch.reportNotices();
   // A replica that has failed may have stopped in the middle of a batch.
   const intact = [...groups.replicas.values()].filter(({ failure }) => failure === null || failure.code === "CLOSED");
   return intact.map((replica) => replica.measureIdleTime());

@@ -2,12 +2,12 @@ import type { Sender } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { HeardNode, HeardNodes } from "../replica/context/heard-nodes.ts";
 import type { PeerDirectory } from "../replica/context/peer-directory.ts";
-import type { LeaderClaim, NodeHeartbeat } from "../transport/transport.ts";
+import type { LeadershipNotice, NodeHeartbeat } from "../transport/transport.ts";
 import { findCloseNodes, type GroupMembers } from "./close-nodes.ts";
 import { MAIN_GROUP } from "../main-group.ts";
 import { calmHeartbeatMsOf, HeardProcess, RARE_MS } from "./heard-process.ts";
 import type { HostOptions } from "./host-options.ts";
-import { OwnClaims } from "./own-claims.ts";
+import { OwnNotices } from "./own-notices.ts";
 
 /** What `NodeWatch` needs from the host. */
 export interface NodeWatchContext {
@@ -41,12 +41,12 @@ const PUNCTUAL_TIMEOUTS = 10;
  * groups its sender leads, and the log time of these groups.
  *
  * The heartbeats replace those of idle groups (rule 27). Each group gets a turn when another node
- * falls silent, is heard again or has been restarted, or when a claim for the group has changed.
+ * falls silent, is heard again or has been restarted, or when a notice for the group has changed.
  *
- * A node is _calm_ while all peers are alive and punctual, and have confirmed its claims. If all nodes say so, they send
- * half as many heartbeats. The timeout stays the same, so a failure is noticed no later.
+ * A node is _calm_ while all peers are alive and punctual, and have confirmed its notices. If all nodes say so, they
+ * send half as many heartbeats. The timeout stays the same, so a failure is noticed no later.
  *
- * In a large cluster, two nodes that share no group exchange heartbeats rarely, unless a claim has changed.
+ * In a large cluster, two nodes that share no group exchange heartbeats rarely, unless a notice has changed.
  */
 export class NodeWatch implements HeardNodes {
   version = 0;
@@ -54,7 +54,7 @@ export class NodeWatch implements HeardNodes {
   /** When the next heartbeat is due, or a close process may fall silent. `send` is needed only from then on. */
   dueMs: number = -Infinity;
   readonly #context: NodeWatchContext;
-  readonly #ownClaims = new OwnClaims();
+  readonly #ownNotices = new OwnNotices();
   /** By node: the newest process of that node from which this process has heard. */
   readonly #heard = new Map<number, HeardProcess>();
   /** The processes that were not distant at the last heartbeat; null if all are close. */
@@ -93,7 +93,7 @@ export class NodeWatch implements HeardNodes {
     heardProcess.isCalm = message.isCalm === true;
     if (!heardProcess.isCalm) this.#hurry();
     if (message.base <= heardProcess.version && heardProcess.version < message.version) {
-      for (const claim of message.claims) this.#changeClaim(heardProcess, claim);
+      for (const notice of message.claims) this.#changeNotice(heardProcess, notice);
       heardProcess.version = message.version;
     }
     heardProcess.clockMs = Math.max(heardProcess.clockMs, message.clockMs);
@@ -131,11 +131,11 @@ export class NodeWatch implements HeardNodes {
   }
 
   /**
-   * Stores this process's own claim for a group. Call it after each turn of the group, and when its
+   * Stores this process's own notice for a group. Call it after each turn of the group, and when its
    * replica has left.
    */
-  setOwnClaim(claim: LeaderClaim): void {
-    if (this.#ownClaims.set(claim)) this.#hurry();
+  setOwnNotice(notice: LeadershipNotice): void {
+    if (this.#ownNotices.set(notice)) this.#hurry();
   }
 
   /** Returns to the full rate of heartbeats. */
@@ -150,22 +150,22 @@ export class NodeWatch implements HeardNodes {
   /** Ignores the leaders of the old log of a group that was created anew (rule 61). */
   supersede(group: number, emptyAt: number): void {
     this.#emptyAt.set(group, emptyAt);
-    for (const { claims } of this.#heard.values()) {
-      const claim = claims.get(group);
-      if (claim === undefined || !this.#isOfOldLog(claim)) continue;
-      claims.delete(group);
+    for (const { notices } of this.#heard.values()) {
+      const notice = notices.get(group);
+      if (notice === undefined || !this.#isOfOldLog(notice)) continue;
+      notices.delete(group);
       this.version += 1;
     }
   }
 
-  #isOfOldLog({ group, openedTo }: LeaderClaim): boolean {
+  #isOfOldLog({ group, openedTo }: LeadershipNotice): boolean {
     return openedTo < (this.#emptyAt.get(group) ?? 0);
   }
 
-  /** Passes the newest log time of each claim to its replica. Idle replicas do not read it themselves. */
-  reportClaims(): void {
+  /** Passes the newest log time of each notice to its replica. Idle replicas do not read it themselves. */
+  reportNotices(): void {
     for (const heardProcess of this.#heard.values())
-      for (const group of heardProcess.claims.keys()) this.#reportClaim(heardProcess, group);
+      for (const group of heardProcess.notices.keys()) this.#reportNotice(heardProcess, group);
   }
 
   /** Sends heartbeats if they are due. Call it at the end of a turn. */
@@ -213,14 +213,14 @@ export class NodeWatch implements HeardNodes {
   leaders(): ReadonlyMap<number, number> {
     const highestBallots = new Map<number, number>();
     const leaders = new Map<number, number>();
-    const compare = (node: number, { group, ballot }: LeaderClaim): void => {
+    const compare = (node: number, { group, ballot }: LeadershipNotice): void => {
       if (ballot <= (highestBallots.get(group) ?? 0)) return;
       highestBallots.set(group, ballot);
       leaders.set(group, node);
     };
-    for (const claim of this.#ownClaims.all()) compare(this.#context.sender().node, claim);
-    for (const [node, { claims, isAlive }] of this.#heard)
-      if (isAlive) for (const claim of claims.values()) compare(node, claim);
+    for (const notice of this.#ownNotices.all()) compare(this.#context.sender().node, notice);
+    for (const [node, { notices, isAlive }] of this.#heard)
+      if (isAlive) for (const notice of notices.values()) compare(node, notice);
     return leaders;
   }
 
@@ -231,46 +231,46 @@ export class NodeWatch implements HeardNodes {
   leaderOf(group: number): number | undefined {
     let leader: number | undefined;
     let highestBallot = 0;
-    for (const [node, { claims, isAlive }] of this.#heard) {
-      const ballot = isAlive ? (claims.get(group)?.ballot ?? 0) : 0;
+    for (const [node, { notices, isAlive }] of this.#heard) {
+      const ballot = isAlive ? (notices.get(group)?.ballot ?? 0) : 0;
       if (ballot > highestBallot) [leader, highestBallot] = [node, ballot];
     }
     return leader;
   }
 
   /**
-   * Begins to store what is heard from a new process of a node. The claims of its previous process
+   * Begins to store what is heard from a new process of a node. The notices of its previous process
    * end. They contain the difference between log time and the node's monotonic clock, and that
    * clock may have started again from zero.
    */
   #replaceProcess(last: HeardProcess | undefined, from: Sender, nowMs: number): HeardProcess {
-    for (const { group } of last?.claims.values() ?? []) this.#reportClaim(last!, group);
+    for (const { group } of last?.notices.values() ?? []) this.#reportNotice(last!, group);
     const { protocol } = this.#context.options;
-    const heardProcess = new HeardProcess(from, last?.from.life ?? -1, nowMs, this.#ownClaims, protocol);
+    const heardProcess = new HeardProcess(from, last?.from.life ?? -1, nowMs, this.#ownNotices, protocol);
     this.#heard.set(from.node, heardProcess);
     return heardProcess;
   }
 
-  #changeClaim(heardProcess: HeardProcess, claim: LeaderClaim): void {
-    const { group, ballot } = claim;
-    this.#reportClaim(heardProcess, group);
-    if (ballot === 0 || this.#isOfOldLog(claim)) heardProcess.claims.delete(group);
-    else heardProcess.claims.set(group, claim);
+  #changeNotice(heardProcess: HeardProcess, notice: LeadershipNotice): void {
+    const { group, ballot } = notice;
+    this.#reportNotice(heardProcess, group);
+    if (ballot === 0 || this.#isOfOldLog(notice)) heardProcess.notices.delete(group);
+    else heardProcess.notices.set(group, notice);
     this.#context.wakeGroup(group);
   }
 
   /**
-   * Reports a claim to the replica of its group before the claim ends, because the next leader
+   * Reports a notice to the replica of its group before the notice ends, because the next leader
    * continues from the log time that it has reached (rule 8).
    */
-  #reportClaim({ from, clockMs, claims }: HeardProcess, group: number): void {
-    const claim = claims.get(group);
-    if (claim !== undefined) this.#context.replica(group)?.hearLeader(from, claim, clockMs);
+  #reportNotice({ from, clockMs, notices }: HeardProcess, group: number): void {
+    const notice = notices.get(group);
+    if (notice !== undefined) this.#context.replica(group)?.hearLeader(from, notice, clockMs);
   }
 
   #isCalm(nowMs: number): boolean {
     const { options, directory } = this.#context;
-    const { version } = this.#ownClaims;
+    const { version } = this.#ownNotices;
     for (const node of directory.nodes) {
       const peer = this.#heard.get(node);
       if (peer?.isAlive !== true || !peer.hasConfirmed || peer.knownVersion !== version) return false;
@@ -296,7 +296,7 @@ export class NodeWatch implements HeardNodes {
     peer.setDistant(!isClose, nowMs);
     if (peer.isDistant !== isDistant) this.version += 1;
     const allowsRare =
-      peer.isDistant && peer.isAlive && peer.hasConfirmed && peer.knownVersion === this.#ownClaims.version;
+      peer.isDistant && peer.isAlive && peer.hasConfirmed && peer.knownVersion === this.#ownNotices.version;
     if (allowsRare && peer.allowsRare && nowMs + options.protocol.heartbeatMs - allowedRareMs <= RARE_MS) return "skip";
     peer.allowedRareMs = allowsRare ? nowMs : -Infinity;
     return allowsRare ? "rare" : "frequent";
@@ -305,11 +305,13 @@ export class NodeWatch implements HeardNodes {
   #heartbeatTo(node: number, nowMs: number): NodeHeartbeat {
     const heardProcess = this.#heard.get(node);
     const base = heardProcess?.knownVersion ?? 0;
+    const { version, notices } = this.#ownNotices.findChangesSince(base);
     return {
       kind: "node-heartbeat",
       clockMs: nowMs,
       base,
-      ...this.#ownClaims.findChangesSince(base),
+      version,
+      claims: notices,
       heardLife: heardProcess?.from.life ?? 0,
       heardVersion: heardProcess?.version ?? 0,
     };

@@ -46,7 +46,7 @@ import { closed, noLeader, refusalAfter, requestRefused } from "../errors.ts";
 import type { LeaseHolder } from "../store/backup-pins.ts";
 import type { GroupStore } from "../store/group-store.ts";
 import type { FaultMessage } from "../transport/fault-messages.ts";
-import type { DigestReport, LeaderClaim, SnapshotChunk } from "../transport/transport.ts";
+import type { DigestReport, LeadershipNotice, SnapshotChunk } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Replica, ReplicaState, ReplicaStatus } from "./replica.ts";
 import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts";
@@ -376,21 +376,21 @@ export class GroupReplica implements Replica {
   }
 
   /**
-   * This node's claim about the group: whether it leads, and the log time. The host sends it to all
+   * This node's leadership notice for the group: whether it leads, and the log time. The host sends it to all
    * other nodes in its heartbeats.
    */
-  get claim(): LeaderClaim {
-    return this.#parts.logClock.claim;
+  get notice(): LeadershipNotice {
+    return this.#parts.logClock.notice;
   }
 
   /**
-   * Stores the claim of another node, `from`, that it leads this group. This happens immediately,
-   * not in the next turn. Call it before the claim ends. Each turn reads the present claims itself.
+   * Stores the leadership notice of another node, `from`, for this group. This happens immediately,
+   * not in the next turn. Call it before the notice ends. Each turn reads the present notices itself.
    *
-   * @param clockMs - the monotonic clock of that node when it sent the claim.
+   * @param clockMs - the monotonic clock of that node when it sent the notice.
    */
-  hearLeader(from: Sender, claim: LeaderClaim, clockMs: number): void {
-    this.#parts.logClock.hear(from, claim, clockMs);
+  hearLeader(from: Sender, notice: LeadershipNotice, clockMs: number): void {
+    this.#parts.logClock.hear(from, notice, clockMs);
   }
 
   measureIdleTime(): IdleTime {

@@ -45,8 +45,8 @@ export class MemoryPause {
     if (!reaches(shortage, "strained") || context.directory.ownAnnouncement.memory === undefined) return false;
     if (reaches(shortage, "overdrawn") && this.#isBehind) return true;
     // It may have been removed, or be needed by members that it does not know yet.
-    for (const { isAlive, claims } of context.heardNodes.all())
-      if (isAlive && (claims.get(context.group)?.membersSlot ?? 0) > view.membership.slot) return false;
+    for (const { isAlive, notices } of context.heardNodes.all())
+      if (isAlive && (notices.get(context.group)?.membersSlot ?? 0) > view.membership.slot) return false;
     return findNeededFullMember(context, view.membership.members) === 0;
   }
 

@@ -163,7 +163,7 @@ export interface Announcement {
 }
 
 /** A node's statement that it leads a group and accepts commands (that it is the _open_ leader). */
-export interface LeaderClaim {
+export interface LeadershipNotice {
   readonly group: number;
   /** The ballot in which the node leads; 0 if it no longer leads this group. */
   readonly ballot: Ballot;
@@ -176,7 +176,7 @@ export interface LeaderClaim {
   readonly logOffsetMs: number;
   /**
    * The slot of the membership change that put the present members in force; 0 for the initial
-   * members. A node that does not know this change does not rely on the claim (rule 27).
+   * members. A node that does not know this change does not rely on the leadership notice (rule 27).
    */
   readonly membersSlot: number;
 }
@@ -185,8 +185,8 @@ export interface LeaderClaim {
  * Every node sends this to every other node, even if no group is busy: every `heartbeatMs` milliseconds, or half as
  * often while all nodes are calm.
  *
- * The heartbeat also says which groups the sender leads (its claims). Each process numbers the
- * changes of its claims: 1, 2, 3, and so on. It repeats a change until the receiver has confirmed
+ * The heartbeat also says which groups the sender leads (its leadership notices). Each process numbers the
+ * changes of its notices: 1, 2, 3, and so on. It repeats a change until the receiver has confirmed
  * it. So lost, repeated and reordered heartbeats do no harm.
  */
 export interface NodeHeartbeat {
@@ -194,19 +194,20 @@ export interface NodeHeartbeat {
   /** The sender's monotonic clock, in milliseconds. */
   readonly clockMs: number;
   /**
-   * Number of the last change of claims that the receiver has confirmed. `claims` contains the
-   * claims whose last change has a number above `base`, up to `version`.
+   * Number of the last change of leadership notices that the receiver has confirmed. `claims` contains the
+   * notices whose last change has a number above `base`, up to `version`.
    */
   readonly base: number;
   readonly version: number;
-  readonly claims: readonly LeaderClaim[];
+  /** Leadership notices. The field has its name from the wire protocol. */
+  readonly claims: readonly LeadershipNotice[];
   /**
    * Identifies a process of the receiving node by its `life`: the one whose heartbeat the sender
    * received last. 0 if the sender has received none.
    */
   readonly heardLife: number;
   /**
-   * Confirms the claims of the process `heardLife`: the sender has received their changes up to
+   * Confirms the leadership notices of the process `heardLife`: the sender has received their changes up to
    * this number.
    */
   readonly heardVersion: number;

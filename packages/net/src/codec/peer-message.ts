@@ -11,7 +11,7 @@ import {
   optionalField,
   unionField,
 } from "@quorate/base";
-import { type Announcement, type LeaderClaim, type PeerMessage, type Ruling, RULING_STATES } from "@quorate/log";
+import { type Announcement, type LeadershipNotice, type PeerMessage, type Ruling, RULING_STATES } from "@quorate/log";
 import { type Entry, NODE_MAX, SLOT_MAX } from "@quorate/paxos";
 import { encodeAnnouncement, decodeAnnouncement } from "./announcement.ts";
 import {
@@ -91,8 +91,8 @@ const membersField = listField(
 );
 
 /** The statements of a node about which groups it leads. They are part of its heartbeats. */
-const claimsField = listField(
-  objectField<LeaderClaim>({
+const noticesField = listField(
+  objectField<LeadershipNotice>({
     group: checkInt(1, GROUP_MAX),
     ballot: readNatural,
     openedTo: readNatural,
@@ -248,7 +248,7 @@ const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
       clockMs: readMilliseconds,
       base: readNatural,
       version: readNatural,
-      claims: claimsField,
+      claims: noticesField,
       heardLife: checkIdentity,
       heardVersion: readNatural,
       allowsRare: optionalField(checkBoolean),

@@ -1,7 +1,7 @@
 import { type Ballot, isOwner, nextBallot } from "../ballot.ts";
 import type { CatchUp } from "../learner/catch-up.ts";
 import type { Core } from "../core.ts";
-import { FollowedClaim } from "../acceptor/followed-claim.ts";
+import { FollowedNotice } from "../acceptor/followed-notice.ts";
 import { isPoll } from "../acceptor/vote-recovery.ts";
 import type { RemovalNotifier } from "../membership/leaving.ts";
 import type { PreVote, PreVoteAnswer, Resign } from "../message.ts";
@@ -63,8 +63,8 @@ export class Election {
    */
   private silentLeader = 0;
   private silentLeaderHeardMs = 0;
-  /** The claim by which the leader keeps its followers while the group is idle (rule 27). */
-  private readonly claim: FollowedClaim;
+  /** The notice by which the leader keeps its followers while the group is idle (rule 27). */
+  private readonly notice: FollowedNotice;
   /** How long the leader's node may be silent before the host no longer considers it alive. */
   private nodeSilentMsMax = 0;
   /** `NodeReport.slackMs` of the leader's node. */
@@ -72,7 +72,7 @@ export class Election {
   /** Whether the host considered the leader's node silent at the last report. */
   private isNodeSilent = false;
   /** Whether `leaderHeardMs` is that of a node heartbeat. The host measures the delays of these, and knows their interval. */
-  private isHeardByClaim = false;
+  private isHeardByNotice = false;
   private readonly core: Core;
   private readonly catchUp: CatchUp;
   private readonly removalNotifier: RemovalNotifier;
@@ -84,7 +84,7 @@ export class Election {
     this.removalNotifier = removalNotifier;
     this.actions = actions;
     this.highestSeen = core.acceptor.promised;
-    this.claim = new FollowedClaim(core);
+    this.notice = new FollowedNotice(core);
   }
 
   /**
@@ -100,12 +100,12 @@ export class Election {
   /** Records a message from `peer`, which leads in `ballot`, and restarts the election timer. */
   onLeaderMessage({ node, life }: Peer, ballot: Ballot): void {
     const { core } = this;
-    this.claim.follow(ballot, life);
+    this.notice.follow(ballot, life);
     if (this.leader !== node) {
       this.rememberSilentLeader();
       core.events.push({ kind: "leader-changed", leader: node, ballot });
-    } else if (!this.isHeardByClaim || this.isNodeSilent) this.recordSilence(core.nowMs - this.leaderHeardMs);
-    this.isHeardByClaim = false;
+    } else if (!this.isHeardByNotice || this.isNodeSilent) this.recordSilence(core.nowMs - this.leaderHeardMs);
+    this.isHeardByNotice = false;
     this.leader = node;
     this.isLeaderLost = false;
     this.leaderHeardMs = core.nowMs;
@@ -116,19 +116,19 @@ export class Election {
   }
 
   /**
-   * Handles a report of the host about another node. If the leader repeats its claim, this counts
-   * like a heartbeat of the group. If the claim has ended, the election starts almost immediately.
+   * Handles a report of the host about another node. If the leader repeats its notice, this counts
+   * like a heartbeat of the group. If the notice has ended, the election starts almost immediately.
    */
   hear(report: NodeReport): void {
     const { node, claimedBallot } = report;
     this.removalNotifier.hear(report);
     if (claimedBallot > this.highestSeen) this.highestSeen = claimedBallot;
     if (node !== this.leader) return;
-    if (this.claim.hear(report) === "ended") this.suspect(node);
-    else if (this.claim.isValid) this.onClaimRepeated(report);
+    if (this.notice.hear(report) === "ended") this.suspect(node);
+    else if (this.notice.isValid) this.onNoticeRepeated(report);
   }
 
-  private onClaimRepeated({ heardMs, isAlive, silentMsMax, slackMs = 0 }: NodeReport): void {
+  private onNoticeRepeated({ heardMs, isAlive, silentMsMax, slackMs = 0 }: NodeReport): void {
     const wasNodeSilent = this.isNodeSilent;
     this.isNodeSilent = !isAlive;
     this.nodeSilentMsMax = silentMsMax;
@@ -138,7 +138,7 @@ export class Election {
     // regularly since the last report, so do not record that time as a silence.
     if (wasNodeSilent) this.recordSilence(heardMs - this.leaderHeardMs);
     this.leaderHeardMs = heardMs;
-    this.isHeardByClaim = true;
+    this.isHeardByNotice = true;
     if (isAlive) {
       this.isLeaderLost = false;
       this.preVoteBallot = 0;
@@ -230,13 +230,13 @@ export class Election {
   }
 
   /**
-   * When `tick` next has something to do. Infinity while this node relies on the claim of its
+   * When `tick` next has something to do. Infinity while this node relies on the notice of its
    * leader, and if it never campaigns.
    */
   get dueMs(): number {
     const { core } = this;
-    const reliesOnClaim = this.leader !== 0 && !this.isLeaderLost && this.claim.isReliable;
-    if (reliesOnClaim) return Infinity;
+    const reliesOnNotice = this.leader !== 0 && !this.isLeaderLost && this.notice.isReliable;
+    if (reliesOnNotice) return Infinity;
     const mayCampaign = core.isVoter && !core.acceptor.abstains && !this.removalNotifier.isOutdated;
     return mayCampaign ? this.nextPreVoteMs : Infinity;
   }

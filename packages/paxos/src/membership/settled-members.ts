@@ -90,7 +90,7 @@ export function presumeAnswers(core: Core, accepts: AcceptPhase): void {
 
 /**
  * Whether a member lacks nothing: it follows the leader, has all entries on disk, and knows that
- * they are chosen. It must also know the claim of the leader, because this replaces the heartbeats.
+ * they are chosen. It must also know the leader's notice, because this replaces the heartbeats.
  */
 function isSettled(peer: Peer, { ballot, nextSlot }: AcceptPhase): boolean {
   const lastSlot = nextSlot - 1;

@@ -284,14 +284,14 @@ export class WriteLock {
     const isLatched = given.claims.some(([, isShared]) => !isShared) && this.#log.supportsLatch();
     const command = isLatched ? { ...given, isLatched } : given;
     const sentAtMs = this.#clock.nowMs();
-    const ownClaims = (): Claim[] => command.claims.flatMap(([id]) => this.#own.get(id) ?? []);
+    const ownNotices = (): Claim[] => command.claims.flatMap(([id]) => this.#own.get(id) ?? []);
     try {
       await this.#log.send(command);
-      for (const claim of ownClaims()) claim.renewedAtMs = sentAtMs;
+      for (const claim of ownNotices()) claim.renewedAtMs = sentAtMs;
       this.#expireSilentClaims(sentAtMs);
     } catch (error) {
       if (hasCode(error, "RESULT_LOST")) this.#observeLost(command, Number((error as QuorateError).detail["index"]));
-      else for (const { isHeld, listener } of ownClaims()) if (!isHeld) listener.failed(error);
+      else for (const { isHeld, listener } of ownNotices()) if (!isHeld) listener.failed(error);
     }
   }
 

@@ -63,9 +63,9 @@ export class LogTimeChecker extends Checker {
   override frameDelivered(_frame: number, from: number, to: number, parts: readonly FramePart[]): void {
     for (const { sender, message } of parts) {
       if (message.kind !== "node-heartbeat") continue;
-      const hasClaims = this.#receiveClaims(`${to} ${from}`, sender, message);
+      const hasNotices = this.#receiveNotices(`${to} ${from}`, sender, message);
       const report = this.#reports.get(message);
-      if (report === undefined || !hasClaims) continue;
+      if (report === undefined || !hasNotices) continue;
       const last = this.#heardReports.get(to);
       const isNewer =
         last === undefined ||
@@ -79,7 +79,7 @@ export class LogTimeChecker extends Checker {
    * Records that a heartbeat arrived. Returns whether the receiver now has all changes of the list
    * of groups that the sender leads. If earlier heartbeats were lost, some changes may be missing.
    */
-  #receiveClaims(link: string, { life }: Sender, { base, version }: NodeHeartbeat): boolean {
+  #receiveNotices(link: string, { life }: Sender, { base, version }: NodeHeartbeat): boolean {
     const last = this.#versions.get(link);
     const before = last?.life === life ? last.version : 0;
     const after = base <= before && before < version ? version : before;

@@ -57,10 +57,10 @@ export function describeMessage(message: PeerMessage): string {
     case "old-copy":
       return `old-copy: unit ${message.unit} was heard of that disk`;
     case "node-heartbeat": {
-      const claims = message.claims.map(({ group, ballot }) =>
+      const notices = message.claims.map(({ group, ballot }) =>
         ballot === 0 ? `group ${group} no longer` : `group ${group} in ${showBallot(ballot)}`,
       );
-      return `node-heartbeat${claims.length === 0 ? "" : `: leads ${claims.join(", ")}`}`;
+      return `node-heartbeat${notices.length === 0 ? "" : `: leads ${notices.join(", ")}`}`;
     }
     case "relay":
       return message.number === 0 ? "relay: the connection has ended" : `relay ${message.number}`;

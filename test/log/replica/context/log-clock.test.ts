@@ -31,8 +31,8 @@ function follower(batch: { readonly origin: number; readonly logTimeMs: number }
   return { logClock, applier, startMs: () => Math.floor(logClock.startLeading(40, applier, MEMBERS, 0)) };
 }
 
-/** A claim whose leader reads log time `logTimeMs` when its own clock shows 0. */
-function claimOf(ballot: number, openedTo: number, logTimeMs: number): LogClock["claim"] {
+/** A notice whose leader reads log time `logTimeMs` when its own clock shows 0. */
+function noticeOf(ballot: number, openedTo: number, logTimeMs: number): LogClock["notice"] {
   return { group: 1, ballot, openedTo, logOffsetMs: logTimeMs, membersSlot: 0 };
 }
 
@@ -43,47 +43,47 @@ describe("the log time of a new leader", () => {
 
   it("Continues from the last report of the leader that wrote the last batch.", () => {
     const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
-    logClock.hear(diskOf(2), claimOf(20, 3, 500), 9_000);
-    logClock.hear(diskOf(2), claimOf(20, 3, 500), 8_000);
+    logClock.hear(diskOf(2), noticeOf(20, 3, 500), 9_000);
+    logClock.hear(diskOf(2), noticeOf(20, 3, 500), 8_000);
     assert.equal(startMs(), 9_500);
   });
 
   it("Continues from the last report of a later leader that had the last batch when it opened.", () => {
     const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
-    logClock.hear(diskOf(2), claimOf(20, 3, 500), 9_000);
-    logClock.hear(diskOf(3), claimOf(30, 5, 8_000), 100);
+    logClock.hear(diskOf(2), noticeOf(20, 3, 500), 9_000);
+    logClock.hear(diskOf(3), noticeOf(30, 5, 8_000), 100);
     assert.equal(startMs(), 8_100);
   });
 
   it("Never goes back behind the last batch.", () => {
     const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
-    logClock.hear(diskOf(2), claimOf(20, 3, 500), 100);
+    logClock.hear(diskOf(2), noticeOf(20, 3, 500), 100);
     assert.equal(startMs(), 700);
   });
 
   it("Ignores a leader that was replaced before the last batch, although its clock is ahead.", () => {
     const { logClock, startMs } = follower({ origin: 30, logTimeMs: 700 });
-    logClock.hear(diskOf(2), claimOf(20, 3, 500), 9_000);
+    logClock.hear(diskOf(2), noticeOf(20, 3, 500), 9_000);
     assert.equal(startMs(), 700);
   });
 
   it("Ignores a later leader that did not have the last batch, which a still later ballot chose.", () => {
     const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
-    logClock.hear(diskOf(3), claimOf(30, 4, 500), 9_000);
+    logClock.hear(diskOf(3), noticeOf(30, 4, 500), 9_000);
     assert.equal(startMs(), 700);
   });
 
   it("Ignores a replaced disk that led in the same ballot as its successor.", () => {
     const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
-    logClock.hear({ node: 2, incarnation: 99 }, claimOf(20, 3, 500), 9_000);
+    logClock.hear({ node: 2, incarnation: 99 }, noticeOf(20, 3, 500), 9_000);
     assert.equal(startMs(), 700);
-    logClock.hear(diskOf(2), claimOf(20, 3, 500), 300);
+    logClock.hear(diskOf(2), noticeOf(20, 3, 500), 300);
     assert.equal(startMs(), 800);
   });
 
   it("Continues from a removed leader that had the last batch when it opened.", () => {
     const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
-    logClock.hear(diskOf(4), claimOf(30, 5, 500), 9_000);
+    logClock.hear(diskOf(4), noticeOf(30, 5, 500), 9_000);
     assert.equal(startMs(), 9_500);
   });
 
@@ -102,22 +102,22 @@ describe("the log time of a new leader", () => {
     const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
     startMs();
     logClock.stopLeading(60_000);
-    assert.equal(logClock.claim.ballot, 0);
+    assert.equal(logClock.notice.ballot, 0);
     assert.equal(startMs(), 60_700);
   });
 });
 
-it("only a leader claims a membership, and its log time advances until it stops", () => {
+it("only a leader announces a membership, and its log time advances until it stops", () => {
   const { logClock, applier, startMs } = follower({ origin: 20, logTimeMs: 700 });
   const reachedAt = (nowMs: number): number => Math.floor(logClock.measure(applier, MEMBERS, nowMs).reachedMs);
   logClock.useMembership(3);
-  assert.equal(logClock.claim.membersSlot, 0);
+  assert.equal(logClock.notice.membersSlot, 0);
   startMs();
   logClock.useMembership(3);
-  const { claim } = logClock;
+  const { notice } = logClock;
   logClock.useMembership(3);
-  assert.equal(logClock.claim, claim, "an unchanged claim is not announced again");
-  assert.deepEqual([claim.membersSlot, reachedAt(100)], [3, 800]);
+  assert.equal(logClock.notice, notice, "an unchanged notice is not announced again");
+  assert.deepEqual([notice.membersSlot, reachedAt(100)], [3, 800]);
   logClock.stopLeading(200);
   logClock.stopLeading(5_000);
   assert.equal(reachedAt(5_000), 900);
@@ -125,15 +125,15 @@ it("only a leader claims a membership, and its log time advances until it stops"
 
 it("a late report of an earlier leader is ignored, and so is one whose slots a later ballot has replaced", () => {
   const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
-  logClock.hear(diskOf(3), claimOf(30, 5, 1_000), 0);
-  logClock.hear(diskOf(2), claimOf(20, 3, 9_000), 0);
+  logClock.hear(diskOf(3), noticeOf(30, 5, 1_000), 0);
+  logClock.hear(diskOf(2), noticeOf(20, 3, 9_000), 0);
   assert.equal(startMs(), 1_000);
   for (const [ballot, expectedMs] of [
     [19, 700],
     [20, 9_000],
   ] as const) {
     const other = follower({ origin: 20, logTimeMs: 700 });
-    other.logClock.hear(diskOf(2), claimOf(ballot, 5, 9_000), 0);
+    other.logClock.hear(diskOf(2), noticeOf(ballot, 5, 9_000), 0);
     assert.equal(other.startMs(), expectedMs);
   }
 });

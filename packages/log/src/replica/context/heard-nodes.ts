@@ -1,5 +1,5 @@
 import type { Ballot, NodeReport, Sender } from "@quorate/paxos";
-import type { LeaderClaim } from "../../transport/transport.ts";
+import type { LeadershipNotice } from "../../transport/transport.ts";
 import type { LogClock } from "./log-clock.ts";
 
 /** The state of the newest process of another node, as its heartbeats have reported it. */
@@ -12,11 +12,11 @@ export interface HeardNode {
   readonly isAlive: boolean;
   readonly silentMsMax: number;
   readonly slackMs: number;
-  /** By group: the claim of that process that it leads the group. */
-  readonly claims: ReadonlyMap<number, LeaderClaim>;
+  /** The leadership notices of that process, by group. */
+  readonly notices: ReadonlyMap<number, LeadershipNotice>;
   /**
    * Returns the ballot in which this node leads `group`, if the other process has confirmed that it
-   * knows this claim; otherwise 0.
+   * knows this leadership notice; otherwise 0.
    */
   confirmedBallot(group: number): Ballot;
 }
@@ -58,9 +58,9 @@ export class NodeReports {
     this.#version = this.#heardNodes.version;
     const reports: NodeReport[] = [];
     for (const heardNode of this.#heardNodes.all()) {
-      const { from, clockMs, heardMs, isAlive, silentMsMax, slackMs, claims } = heardNode;
-      const claim = claims.get(this.#group);
-      if (claim !== undefined) this.#logClock.hear(from, claim, clockMs);
+      const { from, clockMs, heardMs, isAlive, silentMsMax, slackMs, notices } = heardNode;
+      const notice = notices.get(this.#group);
+      if (notice !== undefined) this.#logClock.hear(from, notice, clockMs);
       reports.push({
         node: from.node,
         incarnation: from.incarnation,
@@ -69,8 +69,8 @@ export class NodeReports {
         isAlive,
         silentMsMax,
         slackMs,
-        claimedBallot: claim?.ballot ?? 0,
-        membersSlot: claim?.membersSlot ?? 0,
+        claimedBallot: notice?.ballot ?? 0,
+        membersSlot: notice?.membersSlot ?? 0,
         confirmedBallot: heardNode.confirmedBallot(this.#group),
       });
     }

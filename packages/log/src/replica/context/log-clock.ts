@@ -1,5 +1,5 @@
 import type { Ballot, Member, Members } from "@quorate/paxos";
-import type { IdleTime, LeaderClaim } from "../../transport/transport.ts";
+import type { IdleTime, LeadershipNotice } from "../../transport/transport.ts";
 
 /** What the clock reads from the `Applier`. */
 interface AppliedState {
@@ -30,7 +30,7 @@ const FIRST_STEP_MS = 2 ** -10;
 /** A leadership, and the highest log time that its leader has reported. */
 interface HeardLeadership {
   readonly leader: DiskIdentity;
-  readonly claim: LeaderClaim;
+  readonly notice: LeadershipNotice;
   logTimeMs: number;
 }
 
@@ -58,38 +58,39 @@ export class LogClock {
    * What this node reports in its heartbeats: the ballot in which it leads the group, and its log
    * time. The ballot is 0 while it does not lead.
    */
-  claim: LeaderClaim;
+  notice: LeadershipNotice;
 
   constructor(group: number, { node, incarnation }: DiskIdentity, idleTimes: KnownIdleTimes) {
     this.#group = group;
     this.#idleTimes = idleTimes;
     this.#self = { node, incarnation };
-    this.claim = this.#createClaim(0, 0, 0);
+    this.notice = this.#createNotice(0, 0, 0);
   }
 
   /**
-   * Adds to the claim which membership this node uses as leader (see `LeaderClaim.membersSlot`).
+   * Adds to the notice which membership this node uses as leader (see `LeadershipNotice.membersSlot`).
    * Call it when the membership has changed.
    */
   useMembership(slot: number): void {
-    if (this.claim.ballot !== 0 && this.claim.membersSlot !== slot) this.claim = { ...this.claim, membersSlot: slot };
+    if (this.notice.ballot !== 0 && this.notice.membersSlot !== slot)
+      this.notice = { ...this.notice, membersSlot: slot };
   }
 
   /**
-   * Stores a node's claim that it leads this group, and the log time that it reported.
+   * Stores a node's notice that it leads this group, and the log time that it reported.
    *
-   * @param clockMs - the monotonic clock of that node when it sent the claim.
+   * @param clockMs - the monotonic clock of that node when it sent the notice.
    */
-  hear({ node, incarnation }: DiskIdentity, claim: LeaderClaim, clockMs: number): void {
-    const logTimeMs = clockMs + claim.logOffsetMs;
+  hear({ node, incarnation }: DiskIdentity, notice: LeadershipNotice, clockMs: number): void {
+    const logTimeMs = clockMs + notice.logOffsetMs;
     const newest = this.#newest;
-    if (newest !== null && claim.ballot < newest.claim.ballot) return;
+    if (newest !== null && notice.ballot < newest.notice.ballot) return;
     // If the disk of a node was replaced, a process with the old disk may still run. This process
     // and the one with the new disk may lead in the same ballot (rule 14). Their log times must not
     // be mixed.
-    if (claim.ballot === newest?.claim.ballot && incarnation === newest.leader.incarnation) {
+    if (notice.ballot === newest?.notice.ballot && incarnation === newest.leader.incarnation) {
       newest.logTimeMs = Math.max(newest.logTimeMs, logTimeMs);
-    } else this.#newest = { leader: { node, incarnation }, claim, logTimeMs };
+    } else this.#newest = { leader: { node, incarnation }, notice, logTimeMs };
   }
 
   /**
@@ -99,23 +100,23 @@ export class LogClock {
   startLeading(ballot: Ballot, applier: AppliedState, members: Members, nowMs: number): number {
     const earliestMs = applier.lastBatch.slot === 0 ? 0 : applier.composite.logTimeMs + FIRST_STEP_MS;
     const logTimeMs = Math.max(earliestMs, this.#reachedMs(applier, members));
-    this.claim = this.#createClaim(ballot, applier.appliedTo, logTimeMs - nowMs);
+    this.notice = this.#createNotice(ballot, applier.appliedTo, logTimeMs - nowMs);
     return logTimeMs;
   }
 
   /**
-   * Ends this node's claim that it leads. Remembers the log time that was reached, so that this
+   * Ends this node's notice that it leads. Remembers the log time that was reached, so that this
    * replica can continue from there if it leads again.
    */
   stopLeading(nowMs: number): void {
-    if (this.claim.ballot === 0) return;
-    this.hear(this.#self, this.claim, nowMs);
-    this.claim = this.#createClaim(0, 0, 0);
+    if (this.notice.ballot === 0) return;
+    this.hear(this.#self, this.notice, nowMs);
+    this.notice = this.#createNotice(0, 0, 0);
   }
 
   /** Returns the log time at which a leader could start now. */
   measure(applier: AppliedState, members: Members, nowMs: number): IdleTime {
-    if (this.claim.ballot !== 0) this.hear(this.#self, this.claim, nowMs);
+    if (this.notice.ballot !== 0) this.hear(this.#self, this.notice, nowMs);
     const { revision, logTimeMs: batchMs } = applier.composite;
     return { group: this.#group, revision, batchMs, reachedMs: this.#reachedMs(applier, members) };
   }
@@ -130,7 +131,7 @@ export class LogClock {
     return isSameState ? Math.max(logTimeMs, idle.reachedMs) : logTimeMs;
   }
 
-  #createClaim(ballot: Ballot, openedTo: number, logOffsetMs: number): LeaderClaim {
+  #createNotice(ballot: Ballot, openedTo: number, logOffsetMs: number): LeadershipNotice {
     return { group: this.#group, ballot, openedTo, logOffsetMs, membersSlot: 0 };
   }
 }
@@ -147,16 +148,16 @@ export class LogClock {
  * would expire too early.
  */
 function continuesFrom(
-  { leader, claim }: HeardLeadership,
+  { leader, notice }: HeardLeadership,
   lastBatch: AppliedState["lastBatch"],
   { voters }: Members,
 ): boolean {
   // After a failover with a loss, these slots may have batches of later ballots.
-  if (lastBatch.slot <= claim.openedTo) return lastBatch.origin <= claim.ballot;
+  if (lastBatch.slot <= notice.openedTo) return lastBatch.origin <= notice.ballot;
   // If the earlier leader's node got a new disk, its processes with the old and the new disk may
   // both have led in this ballot. Only the process whose disk is a voter can have proposed the
   // batch.
   const isLeader = ({ node, incarnation }: DiskIdentity): boolean =>
     node === leader.node && incarnation === leader.incarnation;
-  return lastBatch.origin === claim.ballot && voters.some(isLeader);
+  return lastBatch.origin === notice.ballot && voters.some(isLeader);
 }

@@ -22,12 +22,12 @@ export const logTimeLost: readonly Mutant[] = [
     patches: [
       {
         file: LOG_CLOCK,
-        anchor: "    if (newest !== null && claim.ballot < newest.claim.ballot) return;\n",
+        anchor: "    if (newest !== null && notice.ballot < newest.notice.ballot) return;\n",
         replacement: "    if (newest !== null && logTimeMs < newest.logTimeMs) return;\n",
       },
       {
         file: LOG_CLOCK,
-        anchor: "  return lastBatch.origin === claim.ballot && voters.some(isLeader);\n",
+        anchor: "  return lastBatch.origin === notice.ballot && voters.some(isLeader);\n",
         replacement: "  return lastBatch.slot > 0 || voters.some(isLeader);\n",
       },
     ],

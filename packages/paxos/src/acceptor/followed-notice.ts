@@ -3,18 +3,18 @@ import type { Core } from "../core.ts";
 import type { NodeReport } from "../node-report.ts";
 
 /**
- * The claim of the leader that this node follows. While the leader's process is alive and repeats
- * the claim, it need not send heartbeats for this group (rule 27).
+ * The leadership notice of the leader that this node follows. While the leader's process is alive and repeats
+ * the notice, it need not send heartbeats for this group (rule 27).
  *
- * This node relies on a claim only after it has received an `accept` or a heartbeat in the same
+ * This node relies on a notice only after it has received an `accept` or a heartbeat in the same
  * ballot from the same process. So the leader has brought it up to date before.
  */
-export class FollowedClaim {
+export class FollowedNotice {
   /** The ballot and the process of the last `accept` or heartbeat that this node has received. */
   private ballot: Ballot = 0;
   private life = -1;
-  /** Whether the last report about that process contained the claim for `ballot`. */
-  private isClaimed = false;
+  /** Whether the last report about that process contained the notice for `ballot`. */
+  private hasNotice = false;
   private isAlive = false;
   private readonly core: Core;
 
@@ -29,27 +29,27 @@ export class FollowedClaim {
     if (ballot === this.ballot && life === this.life) return;
     this.ballot = ballot;
     this.life = life;
-    this.isClaimed = false;
+    this.hasNotice = false;
   }
 
   /**
    * Handles a report about the leader's node. Returns `ended` if the leadership that this node
-   * follows is over: its process has withdrawn the claim, or has been replaced by a new process. A
+   * follows is over: its process has withdrawn the notice, or has been replaced by a new process. A
    * ballot has only one life (rule 3), so the same leadership never continues.
    */
   hear({ life, isAlive, claimedBallot }: NodeReport): "ended" | "heard" {
-    const wasClaimed = this.isClaimed;
-    this.isClaimed = claimedBallot !== 0 && claimedBallot === this.ballot && life === this.life;
+    const hadNotice = this.hasNotice;
+    this.hasNotice = claimedBallot !== 0 && claimedBallot === this.ballot && life === this.life;
     this.isAlive = isAlive;
-    return wasClaimed && !this.isClaimed ? "ended" : "heard";
+    return hadNotice && !this.hasNotice ? "ended" : "heard";
   }
 
   /**
-   * Whether the claim counts like a heartbeat of the leader. It does not count if this node has
+   * Whether the notice counts like a heartbeat of the leader. It does not count if this node has
    * promised a higher ballot.
    */
   get isValid(): boolean {
-    return this.isClaimed && this.ballot >= this.core.acceptor.promised;
+    return this.hasNotice && this.ballot >= this.core.acceptor.promised;
   }
 
   /**
