@@ -3,7 +3,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { encodeCbor } from "@quorate/base";
 import { encodeSealed, expand, SEALED_STATES } from "@quorate/machine";
-import { applyChange, describeChange, encodeFiring } from "../../packages/app/src/outcomes/outcome.ts";
+import { applyChange, describeChange, encodeFiring } from "../../packages/app/src/run-records/run-record.ts";
 import { assertCoverage } from "../seeded-random.ts";
 
 const roomOf = (state) => SEALED_STATES.keep({ state, migration: "", fields: "", timerMs: null, stamp: 1 });
@@ -74,7 +74,7 @@ test("a change turns the old room into one that encodes like the new room", asyn
   assertCoverage(patches > 300, `only ${patches} changes were patches`);
 });
 
-test("the outcome for a change of one of 5,000 items has less than 200 bytes", () => {
+test("the run record for a change of one of 5,000 items has less than 200 bytes", () => {
   const items = Array.from({ length: 5_000 }, (_, id) => [`item ${id}`, { id, name: `item ${id}` }]);
   for (const [kind, build] of Object.entries(KINDS)) {
     const old = roomOf(build(items));

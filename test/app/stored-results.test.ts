@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { APP_MACHINE, appMachine, codeMachine, describeOnce, outcomeCodec } from "@quorate/app";
+import { APP_MACHINE, appMachine, codeMachine, describeOnce, runRecordCodec } from "@quorate/app";
 import { encodeCbor } from "@quorate/base";
 import { Group, reserveSlice, sliceOf } from "../machine/keyed-group.ts";
 
 const HOUR_MS = 3_600_000;
 const ROOM = "accounts/ann";
-const OUTCOME = { kind: "outcome", isFiring: false, growth: 0, base: 0, deploy: 0, dateMs: 0, ending: "result" };
+const RUN_RECORD = { kind: "outcome", isFiring: false, growth: 0, base: 0, deploy: 0, dateMs: 0, ending: "result" };
 
 const createGroup = () => new Group({ machines: [codeMachine(null), appMachine()] });
 
 /** Returns the reply to a call whose method has returned `result`. */
 function call(group: Group, idempotencyKey: string, result: unknown): unknown {
   const once = describeOnce(ROOM, ["charge", 1, 0, idempotencyKey]);
-  const outcome = outcomeCodec.encode({ ...OUTCOME, value: encodeCbor(result), change: null, effects: [] });
-  return group.call(ROOM, { once, outcome }, group.log.open(60_000), APP_MACHINE);
+  const record = runRecordCodec.encode({ ...RUN_RECORD, value: encodeCbor(result), change: null, effects: [] });
+  return group.call(ROOM, { once, outcome: record }, group.log.open(60_000), APP_MACHINE);
 }
 
 test("a result is stored for 24 hours", () => {

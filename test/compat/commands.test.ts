@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { codeCommands } from "../../packages/app/src/machines/code-messages.ts";
-import { outcomeKinds } from "../../packages/app/src/outcomes/outcome.ts";
+import { runRecordKinds } from "../../packages/app/src/run-records/run-record.ts";
 import { catalogCommandVersions } from "../../packages/catalog/src/catalog-command.ts";
 import { etcdCommands } from "../../packages/kv/src/etcd/codecs.ts";
 import { keyspaceCommands } from "../../packages/kv/src/keyspace/machine/messages.ts";
@@ -25,7 +25,7 @@ const PATHS = {
   code: codeCommands.listPaths([]),
   app: [
     ...machineCommandVersions.listPaths([]),
-    ...outcomeKinds.listPaths([]),
+    ...runRecordKinds.listPaths([]),
     "call with an idempotency key",
     "outcome with an idempotency key",
   ],

@@ -272,7 +272,7 @@ const forRooms = {
   restartTimers: { restartTimers: ["a"] },
 };
 const head = { isFiring: false, growth: 0 };
-const outcomes = ofKinds({
+const runRecords = ofKinds({
   outcome: { ...head, base: null, deploy: 1, dateMs: 1, ending: "result", value: bytes, change: null, effects: [] },
   uploaded: { ...head, id: 1, checksum: 1 },
 });
@@ -326,7 +326,7 @@ export const SAMPLES: Readonly<Record<string, Samples>> = {
   code,
   app: {
     ...mapSamples(forRooms, "", (command) => ["", command]),
-    ...mapSamples(outcomes, "", (outcome) => ["rooms/a", app.outcomeCodec.encode(outcome as never)]),
+    ...mapSamples(runRecords, "", (record) => ["rooms/a", app.runRecordCodec.encode(record as never)]),
     "call with an idempotency key": ["rooms/a", ["add", 1, 0, "key"]],
     "outcome with an idempotency key": [
       "rooms/a",

@@ -140,7 +140,7 @@ const forbidden: readonly (readonly [room: string, file: string, specifier: stri
   ["log", "wal/segment.ts", "../node/node-disk.ts"],
   ["log", "wal/segment.ts", "../index.ts"],
   ["machine", "step/call.ts", "../date/date-machine.ts"],
-  ["app", "machines/outcome-logic.ts", "../old-logs/in-log-logic.ts"],
+  ["app", "machines/run-record-logic.ts", "../old-logs/in-log-logic.ts"],
   ["log", "disk/disk.ts", "../transport/transport.ts"],
   ["log", "transport/transport.ts", "../disk/disk.ts"],
   ["log", "node/node-disk.ts", "../wal/segment.ts"],

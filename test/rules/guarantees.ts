@@ -35,7 +35,7 @@ export const GUARANTEES: readonly Removal[] = [
     without: "the log does not look for the stored result of a call to a room",
     patches: [
       {
-        file: "packages/app/src/machines/outcome-logic.ts",
+        file: "packages/app/src/machines/run-record-logic.ts",
         anchor: "for (const each of resultKeysOf(resultKey)) {",
         replacement: "for (const each of resultKeysOf(resultKey).slice(1)) {",
       },

@@ -3,8 +3,8 @@
  *
  * - `definitions/`: `room`, `table` and `queue`.
  * - `runtime/`: the code that each bundle contains.
- * - `runner/`: runs methods at the leader, and `outcomes/` encodes what they did.
- * - `machines/`: store the code, and apply the outcomes.
+ * - `runner/`: runs methods at the leader, and `run-records/` encodes what they did.
+ * - `machines/`: store the code, and apply the run records.
  *
  * This file is for the other packages of the workspace. Users cannot import this file.
  */
@@ -57,13 +57,13 @@ export {
   encodeFiring,
   isDue,
   NO_BYTES,
-  outcomeCodec,
+  runRecordCodec,
   type Setting,
   type StampedRoom,
   withTimerAt,
-} from "./outcomes/outcome.ts";
+} from "./run-records/run-record.ts";
 export { lockBuiltins, watchBuiltins } from "./runner/builtins.ts";
-export { describeOnce, isOnceOutcome, RESULT_ROWS, resultKeysOf } from "./machines/stored-results.ts";
+export { describeOnce, isOnceRunRecord, RESULT_ROWS, resultKeysOf } from "./machines/stored-results.ts";
 export { inProcessRunners } from "./runner/in-process.ts";
 export type {
   CallAnswer,

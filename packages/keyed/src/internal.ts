@@ -101,9 +101,9 @@ export {
 export { isInLongExchange, waitingLaneOf } from "./effects/next-effects.ts";
 export type { AnswerPiece } from "./rooms/answer-pieces.ts";
 export {
-  isOutcomePiece,
+  isRunRecordPiece,
   isRoomUpload,
-  type OutcomePiece,
+  type RunRecordPiece,
   type RoomUpload,
   type RoomUploadResult,
 } from "./rooms/room-uploads.ts";

@@ -127,7 +127,7 @@ test("a claim does not overtake the calls that a runner has", async (t) => {
   const resumedMs = world.nowMs;
   resume();
   await claimed;
-  assert.ok(world.nowMs - resumedMs < 100, "the claim follows the outcomes at once");
+  assert.ok(world.nowMs - resumedMs < 100, "the claim follows the run records at once");
   await unclaim("late");
   await Promise.all(calls);
   assert.equal(runs, BURST);

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { type AppCode, loadApp, room } from "@quorate/app";
 import { decodeCbor, hasBytes, levelsOf, weightOf } from "@quorate/base";
 import { decodeSealed, encodeChunked, encodeSealed } from "@quorate/machine";
-import { applyChange, decodeRoom, type Outcome, outcomeCodec } from "../../../packages/app/src/outcomes/outcome.ts";
+import {
+  applyChange,
+  decodeRoom,
+  type RunRecord,
+  runRecordCodec,
+} from "../../../packages/app/src/run-records/run-record.ts";
 import { RoomCalls } from "../../../packages/app/src/runner/room-calls.ts";
 import { withRoomGlobals } from "../../../sim/src/world/room-globals.ts";
 
@@ -40,8 +45,8 @@ export class Copies {
     return decodeCbor(this.apply(withRoomGlobals(0, () => 0, run)));
   }
 
-  apply({ next, outcome }): Uint8Array {
-    const { ending, value, change, growth, isFiring } = outcomeCodec.decode(outcome) as Outcome;
+  apply({ next, record }): Uint8Array {
+    const { ending, value, change, growth, isFiring } = runRecordCodec.decode(record) as RunRecord;
     if (ending !== "result") throw new Error(new TextDecoder().decode(value));
     if (change === null) return value;
     const [before, oldBytes, oldIdle] = [[this.inRunner, this.busy], this.#bytes, this.#idle];

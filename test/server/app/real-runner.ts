@@ -1,13 +1,13 @@
-import { baseOf, NO_BYTES, outcomeCodec, Runner, valueOfRead } from "@quorate/app";
+import { baseOf, NO_BYTES, runRecordCodec, Runner, valueOfRead } from "@quorate/app";
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { createNodeClock } from "@quorate/log/node/clock";
 import { encodeSealed } from "@quorate/machine";
-import { applyChange } from "../../../packages/app/src/outcomes/outcome.ts";
+import { applyChange } from "../../../packages/app/src/run-records/run-record.ts";
 
 export const DATE_MS = Date.UTC(2031, 1, 3, 4, 5, 6);
 
 /**
- * Runs a bundle in a real runner, and applies its outcomes to `rooms`, as a log would. A failure is thrown as
+ * Runs a bundle in a real runner, and applies its run records to `rooms`, as a log would. A failure is thrown as
  * `ENDING: REASON`. After a runner has ended, the next call starts another.
  */
 export function runBundle(t, { code, startRunner: start }, { rooms = new Map(), ...changed } = {}) {
@@ -33,7 +33,7 @@ export function runBundle(t, { code, startRunner: start }, { rooms = new Map(), 
     async call(key, method, input) {
       const step = [1, bytesOf(key), encodeCbor([key, [method, input, 0]]), false];
       const [, [bytes]] = await ask(["call", 1, DATE_MS, 1 << 20, 60_000, [step], 32 << 20, null]);
-      const { ending, value, change, effects: sent } = outcomeCodec.decode(bytes);
+      const { ending, value, change, effects: sent } = runRecordCodec.decode(bytes);
       if (ending !== "result") throw new Error(`${ending}: ${new TextDecoder().decode(value)}`);
       if (change !== null) rooms.set(key, applyChange(roomOf(key), change));
       effects.push(...sent.map(([, , command]) => decodeCbor(command)[1][1]));

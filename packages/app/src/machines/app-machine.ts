@@ -1,14 +1,14 @@
 import { cbor, type Codec, SizeExceeded } from "@quorate/base";
-import { isOutcomePiece, keyedBy, keyedCodecs, type RoomMessages, type RoomsDefinition } from "@quorate/keyed";
+import { isRunRecordPiece, keyedBy, keyedCodecs, type RoomMessages, type RoomsDefinition } from "@quorate/keyed";
 import { type ExtendedDefinition, rulesOf } from "@quorate/machine";
 import { InLogLogic } from "../old-logs/in-log-logic.ts";
-import { outcomeCodec, outcomeKinds } from "../outcomes/outcome.ts";
+import { runRecordCodec, runRecordKinds } from "../run-records/run-record.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkCall } from "./app-messages.ts";
-import { EncodedResult } from "./apply-outcome.ts";
+import { EncodedResult } from "./apply-run-record.ts";
 import { APP_MACHINE } from "./code-messages.ts";
-import { type AppCommand, isOutcome, type Stored } from "./deployed-rooms.ts";
-import { OutcomeLogic } from "./outcome-logic.ts";
-import { checkOnceOutcome, isOnceOutcome, ONCE_LOG_VERSION } from "./stored-results.ts";
+import { type AppCommand, isRunRecord, type Stored } from "./deployed-rooms.ts";
+import { RunRecordLogic } from "./run-record-logic.ts";
+import { checkOnceRunRecord, isOnceRunRecord, ONCE_LOG_VERSION } from "./stored-results.ts";
 
 export type AppMachineDefinition = RoomsDefinition<Stored, AppCall, unknown, AppQuery, AppAnswer>;
 
@@ -17,10 +17,10 @@ const NEEDS = { dates: true, datedQueries: true, effects: true, timedEffects: tr
 
 function appMessages(): RoomMessages<Stored, AppCommand, unknown, AppQuery> {
   return {
-    takesOutcomePieces: true,
+    takesRunRecordPieces: true,
     checkCommand(value) {
-      if (value instanceof Uint8Array) return outcomeCodec.decode(value);
-      return isOnceOutcome(value) ? checkOnceOutcome(value) : checkCall(value);
+      if (value instanceof Uint8Array) return runRecordCodec.decode(value);
+      return isOnceRunRecord(value) ? checkOnceRunRecord(value) : checkCall(value);
     },
     // `askRoom` checks it.
     checkQuery: (value) => value as AppQuery,
@@ -45,15 +45,15 @@ export function appMachine(): AppMachineDefinition {
     endsSessionsOnMove: false,
     ...appMessages(),
     logVersionFor(command) {
-      if (isOutcome(command)) return outcomeKinds.versionOf(command, "log");
-      return isOnceOutcome(command) || command[3] !== undefined ? ONCE_LOG_VERSION : 1;
+      if (isRunRecord(command)) return runRecordKinds.versionOf(command, "log");
+      return isOnceRunRecord(command) || command[3] !== undefined ? ONCE_LOG_VERSION : 1;
     },
-    logicOf: (log) => (rulesOf(log.logVersion).leaderRunsCode ? new OutcomeLogic(log) : new InLogLogic(log)),
+    logicOf: (log) => (rulesOf(log.logVersion).leaderRunsCode ? new RunRecordLogic(log) : new InLogLogic(log)),
   });
   const extensions: Pick<ExtendedDefinition, "roomNeeds" | "needsNoSession"> = {
     roomNeeds: NEEDS,
     needsNoSession: ([key, command]: readonly [string, AppCommand]) =>
-      key === "" ? isOutcomePiece(command) : isOutcome(command) && command.isFiring,
+      key === "" ? isRunRecordPiece(command) : isRunRecord(command) && command.isFiring,
   };
   // Clients may send only calls.
   return { ...rooms, ...extensions } as AppMachineDefinition;

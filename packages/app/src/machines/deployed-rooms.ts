@@ -11,16 +11,16 @@ import {
   SEALED_STATES,
   type Soon,
 } from "@quorate/machine";
-import { type Outcome, type StampedRoom, type UploadedOutcome, withoutStamp } from "../outcomes/outcome.ts";
+import { type RunRecord, type StampedRoom, type UploadedRunRecord, withoutStamp } from "../run-records/run-record.ts";
 import type { AppCode } from "../runtime/contract.ts";
 import { type AppAnswer, type AppCall, type AppQuery, checkQuery } from "./app-messages.ts";
 import { type AppLog, codeOf, findCode } from "./code-machine.ts";
 import { APP_MACHINE } from "./code-messages.ts";
-import { type OnceOutcome, sideRowsOf } from "./stored-results.ts";
+import { type OnceRunRecord, sideRowsOf } from "./stored-results.ts";
 
 /** Null is a room that is not stored. */
 export type Stored = StampedRoom | null;
-export type AppCommand = AppCall | Outcome | UploadedOutcome | OnceOutcome;
+export type AppCommand = AppCall | RunRecord | UploadedRunRecord | OnceRunRecord;
 
 export const ROOM_NEEDS: { name: string; dates: true; effects: true } = {
   name: APP_MACHINE,
@@ -33,7 +33,7 @@ export const TIMER_RETRY_MS: Knob = new Knob("app.timerRetryMs", 60_000);
 
 const PRESENT = encodeCbor({ shown: undefined });
 
-export function isOutcome(command: AppCommand): command is Outcome | UploadedOutcome {
+export function isRunRecord(command: AppCommand): command is RunRecord | UploadedRunRecord {
   return "kind" in command;
 }
 

@@ -1,9 +1,10 @@
 /**
  * Applies a call with an idempotency key at most once (deploy rule 30).
  *
- * 1. The leader runs the method as usual, and wraps the outcome with the keys of its result rows (`result-rows.ts` in `keyed`).
- * 2. If the result is there, the log answers with it, and discards the outcome.
- * 3. Otherwise it applies the outcome and stores the result, in one step.
+ * 1. The leader runs the method as usual, and wraps the run record with the keys of its result rows (`result-rows.ts` in
+ *    `keyed`).
+ * 2. If the result is there, the log answers with it, and discards the run record.
+ * 3. Otherwise it applies the run record and stores the result, in one step.
  *
  * Invariants:
  * - A failed call stores nothing.
@@ -12,7 +13,7 @@
 import { checkBytes, checkText, checkTuple, encodeCbor, isObject, REUSED_KEY } from "@quorate/base";
 import { DEPLOYED_RESULTS, KEY_LENGTH_MAX, type ResultUsage, type StoredResult } from "@quorate/keyed";
 import { checksumOf, refuse, SEALED_STATES, type SideRow, withSortedFields } from "@quorate/machine";
-import { type Outcome, outcomeCodec, type UploadedOutcome } from "../outcomes/outcome.ts";
+import { type RunRecord, runRecordCodec, type UploadedRunRecord } from "../run-records/run-record.ts";
 import type { StoredRoom } from "../runtime/contract.ts";
 import type { AppCall } from "./app-messages.ts";
 
@@ -23,28 +24,31 @@ export const RESULT_ROWS: string = DEPLOYED_RESULTS.prefix;
 /** `call` names the room, the method and the idempotency key. `resultKey` has only a checksum of it. */
 type Once = readonly [resultKey: string, usageKey: string, call: string, inputChecksum: string];
 
-/** In the log, `outcome` is encoded. */
-export interface OnceOutcome {
+/** The keys are stored, so they must not change. In the log, the run record in `outcome` is encoded. */
+export interface OnceRunRecord {
   readonly once: Once;
-  readonly outcome: Outcome | UploadedOutcome;
+  readonly outcome: RunRecord | UploadedRunRecord;
 }
 
 const checkKey = checkText(KEY_LENGTH_MAX);
 const checkOnce = checkTuple(checkKey, checkKey, checkText(Infinity), checkText(Infinity));
-const checkOutcomeBytes = checkBytes(Infinity);
+const checkRunRecordBytes = checkBytes(Infinity);
 
-export function isOnceOutcome(command: unknown): command is OnceOutcome {
+export function isOnceRunRecord(command: unknown): command is OnceRunRecord {
   return isObject(command) && "once" in command;
 }
 
-export function checkOnceOutcome({ once, outcome }: Readonly<Record<keyof OnceOutcome, unknown>>): OnceOutcome {
-  return { once: checkOnce(once), outcome: outcomeCodec.decode(checkOutcomeBytes(outcome)) };
+export function checkOnceRunRecord({
+  once,
+  outcome: record,
+}: Readonly<Record<keyof OnceRunRecord, unknown>>): OnceRunRecord {
+  return { once: checkOnce(once), outcome: runRecordCodec.decode(checkRunRecordBytes(record)) };
 }
 
 const NO_KEYS: readonly string[] = [];
 
 export function sideRowsOf(command: unknown): readonly string[] {
-  if (!isOnceOutcome(command) || !Array.isArray(command.once)) return NO_KEYS;
+  if (!isOnceRunRecord(command) || !Array.isArray(command.once)) return NO_KEYS;
   const [resultKey, usageKey] = command.once as readonly unknown[];
   if (typeof resultKey !== "string" || typeof usageKey !== "string") return NO_KEYS;
   return DEPLOYED_RESULTS.allKeysOf([resultKey, usageKey]);

@@ -1,6 +1,6 @@
 /** What a node and its runner exchange, as tuples. Both are of one release, so nothing here is a promise. */
 import type { Clock } from "@quorate/base";
-import type { Ending } from "../outcomes/outcome.ts";
+import type { Ending } from "../run-records/run-record.ts";
 
 /** The encoded state of a room, which is empty if it is absent. Null keeps the state that the slot has. */
 export type SentState = Uint8Array | null;
@@ -46,12 +46,12 @@ export type Batch = readonly [
 export type ToRunner = readonly [kind: "load", code: string, firstStamp: number] | Batch;
 
 /** A timer that was due. `failure` is empty unless it has thrown. */
-export type Firing = readonly [step: number, outcome: Uint8Array, failure: string, isStillDue: boolean];
+export type Firing = readonly [step: number, record: Uint8Array, failure: string, isStillDue: boolean];
 
 export type CallAnswer = readonly [
   firings: readonly Firing[],
   /** They end with the first call that has failed. */
-  outcomes: readonly Uint8Array[],
+  records: readonly Uint8Array[],
   hasChanged: boolean,
   /** For each step, what its slot has afterwards. */
   slots: readonly (readonly [base: number, weight: number])[],

@@ -35,23 +35,23 @@ import {
   encodeFiring,
   type Ending,
   isDue,
-  type Outcome,
-  outcomeCodec,
+  type RunRecord,
+  runRecordCodec,
   type Setting,
   type StampedRoom,
   withTimerAt,
-} from "../outcomes/outcome.ts";
-import { nextFiredMs } from "../outcomes/fast-timers.ts";
+} from "../run-records/run-record.ts";
+import { nextFiredMs } from "../run-records/fast-timers.ts";
 import type { QueueAddOptions } from "../definitions/queue.ts";
 import type { AppCode, Chunks, RoomHost } from "../runtime/contract.ts";
 import { copyValue } from "../runtime/copy-value.ts";
 
-/** A timer that is still due fires again in the same outcome, up to this count and one of these times. */
+/** A timer that is still due fires again in the same run record, up to this count and one of these times. */
 const FIRINGS_MAX = 100;
 const FIRING_MS_MAX = { alone: 10, portionsBeforeCall: 50, catchingUpBeforeCall: 2_000 };
 /** Stored bundles must keep running, so a stricter check of effects belongs in the runtime of new bundles. */
 const EFFECT_RULES_VERSION = 10;
-const NO_EFFECTS: Outcome["effects"] = [];
+const NO_EFFECTS: RunRecord["effects"] = [];
 
 const CHUNKS: Chunks = {
   isChunked: (value) => value instanceof Chunked,
@@ -66,7 +66,7 @@ export interface Limits extends Setting {
 }
 
 type Fired =
-  | { readonly next: StampedRoom | null; readonly effects: Outcome["effects"]; readonly tookMs: number }
+  | { readonly next: StampedRoom | null; readonly effects: RunRecord["effects"]; readonly tookMs: number }
   | { readonly failure: string };
 
 export class RoomCalls {
@@ -92,14 +92,14 @@ export class RoomCalls {
     room: StampedRoom | null,
     [method, input, sentBy]: AppCall,
     limits: Limits,
-  ): { readonly next: StampedRoom | null | undefined; readonly outcome: Uint8Array } {
+  ): { readonly next: StampedRoom | null | undefined; readonly record: Uint8Array } {
     const base = baseOf(room);
     try {
       if (sentBy > limits.deploy) notReady(REASONS["deploy-behind"].words);
       const [next, result, effects] = this.#run(key, room, method, input, limits);
       const value = withPrototypes(result, (each) => encodeCbor(each, limits.resultBytesMax));
       const { change, growth } = describeChange(next === room ? room : this.#asGiven(room), next);
-      const outcome = outcomeCodec.encode({
+      const record = runRecordCodec.encode({
         kind: "outcome",
         isFiring: false,
         growth,
@@ -111,9 +111,9 @@ export class RoomCalls {
         change,
         effects,
       });
-      return { next: asInLog(room, next, change), outcome };
+      return { next: asInLog(room, next, change), record };
     } catch (error) {
-      return { next: undefined, outcome: encodeFailure(base, limits, ...endingOf(error)) };
+      return { next: undefined, record: encodeFailure(base, limits, ...endingOf(error)) };
     }
   }
 
@@ -129,7 +129,7 @@ export class RoomCalls {
     limits: Limits,
     precedesCall: boolean,
     enter: (work: () => Fired) => Fired,
-  ): { readonly next: StampedRoom | null; readonly outcome: Uint8Array; readonly failure: string } {
+  ): { readonly next: StampedRoom | null; readonly record: Uint8Array; readonly failure: string } {
     let next: StampedRoom | null = room;
     let effects = NO_EFFECTS;
     let failure = "";
@@ -155,8 +155,8 @@ export class RoomCalls {
       if (spentMs >= (precedesCall ? beforeCallMs : FIRING_MS_MAX.alone)) break;
     }
     if (precedesCall && !isCatchingUp && isDue(next, limits.dateMs)) this.#beginRest(key, next.timerMs!, spentMs);
-    const outcome = encodeFiring(next === room ? room : this.#asGiven(room), next, limits, effects);
-    return { next: asInLog(room, next, (outcomeCodec.decode(outcome) as Outcome).change), outcome, failure };
+    const record = encodeFiring(next === room ? room : this.#asGiven(room), next, limits, effects);
+    return { next: asInLog(room, next, (runRecordCodec.decode(record) as RunRecord).change), record, failure };
   }
 
   /** Whether calls pass the due timer of a room, because it has just done a portion of its work. */
@@ -194,7 +194,7 @@ export class RoomCalls {
     method: string | null,
     input: unknown,
     setting: Limits,
-  ): readonly [next: StampedRoom | null, result: unknown, effects: Outcome["effects"]] {
+  ): readonly [next: StampedRoom | null, result: unknown, effects: RunRecord["effects"]] {
     const given = this.#asGiven(room);
     const loan = SEALED_STATES.lend(given, "bytes");
     const chunks = given !== null && hasChunks(given) ? CHUNKS : undefined;

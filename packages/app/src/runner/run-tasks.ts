@@ -1,5 +1,5 @@
 /**
- * The work of a runner: it executes deployed code for the node, and answers with outcomes. It has no I/O, so the
+ * The work of a runner: it executes deployed code for the node, and answers with run records. It has no I/O, so the
  * simulator runs it too.
  *
  * 1. The first frame brings the bundle. Each later one is a batch of tasks, which run in order.
@@ -15,8 +15,8 @@
 import { decodeCbor, decodeTuple, encodeCbor, encodeTuple, reasonOf, weightOf } from "@quorate/base";
 import { expand, SEALED_STATES } from "@quorate/machine";
 import type { AppCall, AppQuery } from "../machines/app-messages.ts";
-import { dateBeforeTimer, yieldsTo } from "../outcomes/fast-timers.ts";
-import { baseOf, decodeRoom, isDue, type StampedRoom } from "../outcomes/outcome.ts";
+import { dateBeforeTimer, yieldsTo } from "../run-records/fast-timers.ts";
+import { baseOf, decodeRoom, isDue, type StampedRoom } from "../run-records/run-record.ts";
 import type { AppCode, ShownFields } from "../runtime/contract.ts";
 import type {
   Batch,
@@ -126,13 +126,13 @@ class TaskRunner {
       const precedesCall = commands[step]![1] !== null;
       if (precedesCall && this.#calls.isTimerResting(key, room)) continue;
       const place = { task: this.#task, step, inTimer: true };
-      const { next, outcome, failure } = this.#calls.fire(key, room, setting, precedesCall, (work) =>
+      const { next, record, failure } = this.#calls.fire(key, room, setting, precedesCall, (work) =>
         this.#host.enter(place, key, dateMs, work),
       );
       this.#store(slot, next);
-      firings.push([step, outcome, failure, isDue(next, dateMs)]);
+      firings.push([step, record, failure, isDue(next, dateMs)]);
     }
-    const outcomes: Uint8Array[] = [];
+    const records: Uint8Array[] = [];
     let undo: (readonly [slot: number, room: StampedRoom | null])[] = [];
     for (let step = 0; step < steps.length; step++) {
       const slot = steps[step]![0];
@@ -141,10 +141,10 @@ class TaskRunner {
       const room = this.#load(slot, null);
       const place = { task: this.#task, step, inTimer: false };
       const limits = backdated[step] ?? setting;
-      const { next, outcome } = this.#host.enter(place, key, limits.dateMs, () =>
+      const { next, record } = this.#host.enter(place, key, limits.dateMs, () =>
         this.#calls.call(key, room, call, limits),
       );
-      outcomes.push(outcome);
+      records.push(record);
       if (next === undefined) {
         for (const earlier of undo.toReversed()) this.#store(...earlier);
         undo = [];
@@ -157,7 +157,7 @@ class TaskRunner {
       const room = this.#load(slot, null);
       return room === null ? ([0, 0] as const) : ([baseOf(room), weightOf(room)] as const);
     });
-    return [firings, outcomes, undo.length > 0, slots];
+    return [firings, records, undo.length > 0, slots];
   }
 
   #read([, slot, state, base, key, dateMs, bytes]: ReadTask): ReadAnswer {

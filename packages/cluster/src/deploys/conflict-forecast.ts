@@ -1,5 +1,5 @@
 /**
- * Predicts whether the log will turn a command away without using the outcomes of its calls (deploy rule 31).
+ * Predicts whether the log will turn a command away without using the run records of its calls (deploy rule 31).
  *
  * It reads the applied intents and claims, and corrects them by the `resolve` and `claim` commands in flight. A wrong
  * prediction costs only a needless run of a method, or a further entry in the log.

@@ -14,7 +14,7 @@ const isRunning = ({ running }: Guess): boolean => running > 0;
 
 /**
  * Keeps a claim out of the log while a runner works on one of its rooms (deploy rule 31). Otherwise it would overtake
- * these calls, and the log would refuse their outcomes.
+ * these calls, and the log would refuse their run records.
  */
 export class DelayedClaims {
   readonly #clock: Pick<Clock, "after">;
@@ -44,7 +44,7 @@ export class DelayedClaims {
     for (const claim of this.#claims) if (claim.id === id) claim.submit();
   }
 
-  /** Must be called when a task has ended, and its outcomes are submitted. */
+  /** Must be called when a task has ended, and its run records are submitted. */
   submitReady(): void {
     if (this.#claims.size === 0) return;
     for (const { rooms, submit } of this.#claims) if (!rooms.some(isRunning)) submit();

@@ -9,7 +9,7 @@ import type { Lane } from "./runner-pool.ts";
 const UNDER_WAY_MAX = 1_000;
 /** Timers that may hang must not fill `UNDER_WAY_MAX`. */
 const UNDER_WAY_MAX_BY_LANE = { fast: Infinity, trial: 100, slow: 1 };
-/** The least pause between two looks, and so between two outcomes of a timer that stays due. */
+/** The least pause between two looks, and so between two run records of a timer that stays due. */
 const SOON_MS = 5;
 /** The date may be set, and the version of the log raised, without a wake. */
 const LOOK_MS_MAX = 1_000;

@@ -1,5 +1,5 @@
 /** Finds the calls of deployed rooms in a command: its own, the parts of a transaction, or an effect. */
-import { APP_MACHINE, type AppCall, checkCall, describeOnce, isOnceOutcome, resultKeysOf } from "@quorate/app";
+import { APP_MACHINE, type AppCall, checkCall, describeOnce, isOnceRunRecord, resultKeysOf } from "@quorate/app";
 import { decodeCbor, encodeCbor, isResourceFailure } from "@quorate/base";
 import {
   type Claimant,
@@ -8,7 +8,7 @@ import {
   hasParts,
   innerOfEffect,
   innerOfTransaction,
-  isOutcomePiece,
+  isRunRecordPiece,
   isWeak,
   KEY_LENGTH_MAX,
   mayHaveParts,
@@ -89,8 +89,8 @@ function wrapOnce(call: Call, command: Uint8Array): Calls {
     calls: [call],
     resultKeys: resultKeysOf(once[0]),
     rebuild([replacement]) {
-      const [key, outcome] = decodeCbor(replacement!) as readonly [string, Uint8Array];
-      return encodeCbor([key, { once, outcome }]);
+      const [key, record] = decodeCbor(replacement!) as readonly [string, Uint8Array];
+      return encodeCbor([key, { once, outcome: record }]);
     },
   };
 }
@@ -137,7 +137,7 @@ function findInEffect(command: Uint8Array): Calls | null {
 /** Returns null for the command of an operator, and throws for a malformed one. */
 function callOf(bytes: Uint8Array): Call | null {
   const [key, command, ...rest] = decodeCbor(bytes) as readonly unknown[];
-  if (key === "" ? isOutcomePiece(command) : command instanceof Uint8Array || isOnceOutcome(command)) throw FORGED;
+  if (key === "" ? isRunRecordPiece(command) : command instanceof Uint8Array || isOnceRunRecord(command)) throw FORGED;
   if (key === "") return null;
   if (typeof key !== "string" || key.length > KEY_LENGTH_MAX || rest.length > 0) throw new TypeError("not a call");
   const [method, , , idempotencyKey] = checkCall(command);

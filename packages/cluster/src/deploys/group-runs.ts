@@ -2,18 +2,18 @@
  * Runs the calls and timers of deployed rooms for one group, while this node leads it (deploy rules 17 and 18).
  *
  * A job is one request or timer. Execution is optimistic: for each busy room, the leader keeps a guess, which is the
- * state that the outcomes in flight will produce.
+ * state that the run records in flight will produce.
  *
  * 1. A job waits for its turn at the gate, the fair queue in front of the node's runners.
- * 2. If the runner lacks the state of a room, the job is held until the room's outcomes are applied, and its row is in memory.
- *    If the log will probably turn the command away, it goes there without a run (deploy rule 31).
- * 3. The job becomes a task, a message to the runner. The runner executes it on the guess, and the outcome goes to the log.
- * 4. If the outcome is stale, or the runner has not answered, the job goes back to the gate.
+ * 2. If the runner lacks the state of a room, the job is held until the room's run records are applied, and its row is in
+ *    memory. If the log will probably turn the command away, it goes there without a run (deploy rule 31).
+ * 3. The job becomes a task, a message to the runner. The runner executes it on the guess, and the run record goes to the log.
+ * 4. If the run record is stale, or the runner has not answered, the job goes back to the gate.
  *
  * Invariants:
  * - The calls of one session for one room reach a runner in the order of their arrival.
  * - Only jobs wait. A task is never delayed, because later tasks rely on the states that it brings to the runner.
- * - Safety depends on nothing here. Replicas refuse an outcome from a wrong guess, which costs only another run.
+ * - Safety depends on nothing here. Replicas refuse a run record from a wrong guess, which costs only another run.
  */
 import {
   type CallAnswer,
@@ -25,7 +25,7 @@ import {
   type Loss,
   nameRoom,
   NO_BYTES,
-  outcomeCodec,
+  runRecordCodec,
   type Runner,
   type StampedRoom,
   type Step,
@@ -51,7 +51,7 @@ import { DueTimers } from "./due-timers.ts";
 import type { Call, Calls, LockChange, Unclaim } from "./find-calls.ts";
 import type { Guess, Guesses } from "./guesses.ts";
 import { type Leadership, readLeadership } from "./leadership.ts";
-import { type Envelope, type KeyedOutcome, OutcomeSender, unsettled } from "./outcome-sender.ts";
+import { type Envelope, type KeyedRunRecord, RunRecordSender, unsettled } from "./run-record-sender.ts";
 import { Entrant, type RunnerGate } from "./runner-gate.ts";
 import type { Lane, RunnerPool } from "./runner-pool.ts";
 
@@ -59,8 +59,8 @@ import type { Lane, RunnerPool } from "./runner-pool.ts";
 const RUNS_MAX = 12;
 /** A job that has come back so often runs whatever the forecast says. */
 const FORECASTS_MAX = 4;
-/** No log with code has deploy 0, so this outcome is stale unless a stored result answers its call. */
-const NO_OUTCOME = encodeFailure(null, { deploy: 0, dateMs: 0 }, "fault", "");
+/** No log with code has deploy 0, so this run record is stale unless a stored result answers its call. */
+const NO_RUN_RECORD = encodeFailure(null, { deploy: 0, dateMs: 0 }, "fault", "");
 /** While states of this size wait for a runner, no more are read, and the jobs look again after a pause. */
 const QUEUED = { bytesMax: 8 << 20, pauseMs: 5 };
 /** A session with fewer jobs may exceed the limits of the group, up to double. Others have filled them. */
@@ -85,7 +85,7 @@ export interface Submission extends Envelope, Calls {
   readonly command: Uint8Array;
 }
 
-/** A command or a timer, from its arrival until the log has an outcome of it that is not stale. */
+/** A command or a timer, from its arrival until the log has a run record of it that is not stale. */
 interface Job extends Attempts {
   readonly entrant: Entrant;
   /** Null for a timer. */
@@ -96,7 +96,9 @@ interface Job extends Attempts {
   readonly callbacks: Done<Reply>[];
   /** How often it has come back as stale, or behind a timer that was stopped. */
   runs: number;
-  /** Whether the log has lacked space for its command without a run. Only an outcome shows that a call frees space. */
+  /**
+   * Whether the log has lacked space for its command without a run. Only a run record shows that a call frees space.
+   */
   mustRun: boolean;
   /** Why the last timer that had to go before it was refused. */
   obstacle: QuorateError | null;
@@ -125,7 +127,7 @@ export class GroupRuns {
   readonly #group: number;
   readonly #served: ServedReplica;
   readonly #inspector: Inspector;
-  readonly #sender: OutcomeSender;
+  readonly #sender: RunRecordSender;
   readonly #forecast = new ConflictForecast();
   readonly #delayedClaims: DelayedClaims;
   readonly #bySession = new IdMap<SessionJobs>();
@@ -143,7 +145,7 @@ export class GroupRuns {
     this.#served = served;
     this.#delayedClaims = new DelayedClaims(context.clock);
     const inspector = (this.#inspector = replica.inspect(() => context.schedule(this)));
-    this.#sender = new OutcomeSender({ ...context, served, commandBytesMax: () => inspector.commandBytesMax });
+    this.#sender = new RunRecordSender({ ...context, served, commandBytesMax: () => inspector.commandBytesMax });
     // A call at the gate does not count, or its caller's backlog would delay the timer.
     const isBusy = (key: string): boolean => {
       const guess = this.guesses.get(key);
@@ -349,14 +351,14 @@ export class GroupRuns {
       // The runs in flight may end the claims that are in the way, and must not be overtaken.
       if (isInVain) return guesses.some(hasRunsInFlight) ? "hold" : "skip-run";
     }
-    // A refused command leaves a claim, and an outcome may outdate a read.
+    // A refused command leaves a claim, and a run record may outdate a read.
     for (const { key, open, unrun } of guesses)
       if (unrun > 0 || (open > 0 && submission.transaction?.reads.some((read) => read.key === key) === true))
         return "hold";
     return "run";
   }
 
-  /** Returns false if the job must wait: for outcomes that its rooms have under way, or for the disk. */
+  /** Returns false if the job must wait: for run records that its rooms have under way, or for the disk. */
   #begin(
     job: Job,
     leadership: Leadership,
@@ -376,7 +378,7 @@ export class GroupRuns {
       afterwards.push(() => this.#end(job, explainLack(runner, runner.failure)));
       return true;
     }
-    // No outcome would reveal a wrong guess in which the timer has fired.
+    // No run record would reveal a wrong guess in which the timer has fired.
     const lacksState = (guess: Guess): boolean => submission === null || guess.runner !== runner;
     let applied = null as Map<Guess, AppliedRoom | undefined> | null;
     for (const guess of job.guesses) {
@@ -421,7 +423,7 @@ export class GroupRuns {
       message: this.#describeTask(job, steps, leadership),
       expectedMs: job.entrant.costMs,
       answered: (answer: unknown, tookMs: number): void => {
-        this.#submitOutcomes(job, answer as CallAnswer, tookMs);
+        this.#submitRunRecords(job, answer as CallAnswer, tookMs);
         this.#endTask(job);
       },
       lost: (loss: Loss): void => {
@@ -459,7 +461,7 @@ export class GroupRuns {
     });
   }
 
-  #submitOutcomes(job: Job, [firings, outcomes, hasChanged, slots]: CallAnswer, tookMs: number): void {
+  #submitRunRecords(job: Job, [firings, records, hasChanged, slots]: CallAnswer, tookMs: number): void {
     const { gate, guesses, health } = this.#context;
     const { submission, calls, entrant } = job;
     gate.finish(entrant, tookMs);
@@ -469,16 +471,18 @@ export class GroupRuns {
       health.noteTime(calls[0]!.key, calls[0]!.method, entrant.lane, tookMs);
     if (submission === null) return this.#submitTimer(job, firings[0]);
     // A full disk takes what frees space, so it must also take the timer that has to go first.
-    const freesSpace = firings.length > 0 && outcomes.every((outcome) => outcomeCodec.decode(outcome).growth < 0);
-    for (const [step, outcome, ...rest] of firings) {
-      const sent = freesSpace ? outcomeCodec.encode({ ...outcomeCodec.decode(outcome), growth: -1 }) : outcome;
+    const freesSpace = firings.length > 0 && records.every((record) => runRecordCodec.decode(record).growth < 0);
+    for (const [step, record, ...rest] of firings) {
+      const sent = freesSpace ? runRecordCodec.encode({ ...runRecordCodec.decode(record), growth: -1 }) : record;
       this.#submitFiring(job.guesses[step]!, [step, sent, ...rest], (error) => (job.obstacle = error));
     }
-    const keyed = outcomes.map((outcome, step): KeyedOutcome => [calls[step]!.key, outcome]);
+    const keyed = records.map((record, step): KeyedRunRecord => [calls[step]!.key, record]);
     this.#sender.send(submission, keyed, (error, reply) => this.#settle(job, hasChanged, error, reply));
   }
 
-  /** A follower refuses it. A log without `leaderRunsCode` runs it. Any other answers what needs no outcome, or finds it stale. */
+  /**
+   * A follower refuses it. A log without `leaderRunsCode` runs it. Any other answers what needs no run record, or finds it stale.
+   */
   #submitAsItIs(job: Job): void {
     if (job.submission === null) return this.#end(job, null);
     if (job.submission.mayBeNeedless !== true) {
@@ -512,7 +516,7 @@ export class GroupRuns {
       this.#sendBack(job);
     };
     const submission = job.submission!;
-    if (hasStoredResult) return this.#sender.send(submission, [[job.calls[0]!.key, NO_OUTCOME]], done);
+    if (hasStoredResult) return this.#sender.send(submission, [[job.calls[0]!.key, NO_RUN_RECORD]], done);
     const { request, releasedTo, machine, command } = submission;
     this.#served.submit(request, releasedTo, machine, command, done);
   }
@@ -531,7 +535,7 @@ export class GroupRuns {
     this.#runAgain(job);
   }
 
-  /** The log refuses the other calls of a session that has ended, also without their outcomes. */
+  /** The log refuses the other calls of a session that has ended, also without their run records. */
   #skipRuns(session: number): void {
     const ofSession = this.#bySession.get(session)!;
     if (ofSession.hasEnded) return;
@@ -561,12 +565,12 @@ export class GroupRuns {
 
   #submitFiring(
     guess: Guess,
-    [, outcome, failure, isStillDue]: Firing,
+    [, record, failure, isStillDue]: Firing,
     done: (error: QuorateError | null) => void,
   ): void {
     const { guesses, health, onTimerFailed } = this.#context;
     guesses.use(this.guesses, guess.key).open++;
-    this.#sender.sendFiring([guess.key, outcome], (error) => {
+    this.#sender.sendFiring([guess.key, record], (error) => {
       this.#close([guess], error !== null);
       guesses.release(guess);
       if (error === null) health.noteTimer(guess.key, failure, isStillDue);
@@ -616,9 +620,9 @@ export class GroupRuns {
     }
     // It goes through the log, or the client would repeat it at each node.
     const reason = `"${method}" of ${nameRoom(key)} was stopped, because ${loss.why}`;
-    const outcome = encodeFailure(null, { deploy: deploy.id, dateMs }, "fault", reason);
+    const record = encodeFailure(null, { deploy: deploy.id, dateMs }, "fault", reason);
     for (const guess of job.guesses) guess.open++;
-    this.#sender.send(submission, [[job.calls[0]!.key, outcome]], (error, reply) =>
+    this.#sender.send(submission, [[job.calls[0]!.key, record]], (error, reply) =>
       this.#settle(job, false, error, reply),
     );
   }
@@ -647,7 +651,7 @@ export class GroupRuns {
       this.#bytes -= submission.command.length;
     } else if (this.#timerJobs.get(job.calls[0]!.key) === job) this.#timerJobs.delete(job.calls[0]!.key);
     for (const guess of job.guesses) this.#context.guesses.release(guess);
-    // The log may have a second copy of an outcome that it has found stale once (rule 24).
+    // The log may have a second copy of a run record that it has found stale once (rule 24).
     const isUncertain = error !== null && job.runs > 0 && error.detail["revision"] === undefined;
     for (const done of job.callbacks) done(isUncertain ? unsettled(error, "unknown") : error, reply!);
   }

@@ -14,7 +14,7 @@ export interface Guess {
   runner: Runner | null;
   /** See `baseOf`. It is up to date while `open` is 0. */
   base: number;
-  /** The outcomes that a runner or the log works on. */
+  /** The run records that a runner or the log works on. */
   open: number;
   /** How many of `open` a runner has not answered yet. */
   running: number;

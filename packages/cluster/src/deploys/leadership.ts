@@ -14,7 +14,7 @@ export interface Leadership {
   readonly ranges: RangesState | null;
 }
 
-/** Returns null unless this node leads the group, and its log takes outcomes of a deploy. */
+/** Returns null unless this node leads the group, and its log takes run records of a deploy. */
 export function readLeadership(inspector: Inspector): Leadership | null {
   const { composite } = inspector;
   if (composite === null) return null;

@@ -146,8 +146,8 @@ export interface RoomKind<State, Command, Result, Query, Answer> {
   readonly versionMin?: number;
   readonly hasUpgrade: boolean;
   readonly endsSessionsOnMove: boolean;
-  /** Whether the leader may upload a large outcome in pieces. */
-  readonly takesOutcomePieces: boolean;
+  /** Whether the leader may upload a large run record in pieces. */
+  readonly takesRunRecordPieces: boolean;
   /** Whether its messages may hold a `PersistentMap`. */
   readonly takesMaps?: boolean;
   readonly checkCommand: Check<Command>;
@@ -190,5 +190,5 @@ export function withAllQueries<State, Command, Result, Query, Answer>(
 /** The part of a `RoomKind` that defines its messages. */
 export type RoomMessages<State, Command, Result, Query> = Pick<
   RoomKind<State, Command, Result, Query, unknown>,
-  "takesOutcomePieces" | "takesMaps" | "checkCommand" | "checkQuery" | "codecs"
+  "takesRunRecordPieces" | "takesMaps" | "checkCommand" | "checkQuery" | "codecs"
 >;

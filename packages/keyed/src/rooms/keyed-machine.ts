@@ -67,7 +67,7 @@ import { type FeedRequest, RoomFeed } from "./room-feed.ts";
 import { RoomShards } from "./room-shards.ts";
 import { isRestart } from "./machine-commands.ts";
 import { LeaderView } from "./leader-view.ts";
-import { isOutcomePiece, isRoomUpload, RoomUploads } from "./room-uploads.ts";
+import { isRunRecordPiece, isRoomUpload, RoomUploads } from "./room-uploads.ts";
 import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import {
   checkUpgradeProofs,
@@ -209,7 +209,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   needsMemory([key, command]: readonly [string, Command], at: At): boolean {
-    if (key === "") return isOutcomePiece(command) ? command.bytes.length > 0 : !isRoomDeletion(command);
+    if (key === "") return isRunRecordPiece(command) ? command.bytes.length > 0 : !isRoomDeletion(command);
     const mayPin = at.session !== 0 && this.#logic.handlesSessionEnd(at.version) && !this.#states.rows.isWhole;
     const growth = this.#weighGrowth(key, command, at);
     return growth > 0 || (growth === 0 && mayPin && this.#states.get(key)?.sessions.length === 0);
@@ -228,7 +228,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   /** Runs the reducer on trial. Creating or deleting a room counts as infinite. */
   #weighGrowth(key: string, command: Command, at: At): number {
-    // An outcome may follow others that the state does not have yet.
+    // A run record may follow others that the state does not have yet.
     if (this.#logic.growthOf !== undefined) return this.#logic.growthOf(command);
     const stored = this.#states.get(key);
     const state = this.#stateOf(stored, this.#read(stored));
@@ -516,9 +516,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   #applyToMachine(command: unknown, at: At): unknown {
     if (isRoomEdit(command)) return this.#edit(command, at);
-    if (isOutcomePiece(command)) {
+    if (isRunRecordPiece(command)) {
       this.forgetUndo();
-      return this.#uploads.addOutcomePiece(command);
+      return this.#uploads.addRunRecordPiece(command);
     }
     if (isRestart(command)) return this.#restartTimers(command);
     if (!isRoomUpload(command)) return this.#convertKeys(command as KeyedConvertCommand[1]);

@@ -44,7 +44,7 @@ import { encodeCopy, KeyedMachine, type KeyedMachineParts } from "./keyed-machin
 import { checkMachineCommand, machineCommandVersions } from "./machine-commands.ts";
 import { isRoomEdit } from "./room-edits.ts";
 import { checkFeedRequest, type FeedRequest, spansOfFeed } from "./room-feed.ts";
-import { checkOutcomePiece, isOutcomePiece, isRoomUpload } from "./room-uploads.ts";
+import { checkRunRecordPiece, isRunRecordPiece, isRoomUpload } from "./room-uploads.ts";
 import { StateCells, type StateCodec } from "./state-cells.ts";
 
 const checkKeyLength = checkText(KEY_LENGTH_MAX);
@@ -114,7 +114,7 @@ export function keyed<State, Command, Result, Query, Answer>(
     takesMaps: true,
     hasUpgrade: reducer.upgrade !== undefined,
     endsSessionsOnMove: options.endsSessionsOnMove ?? false,
-    takesOutcomePieces: false,
+    takesRunRecordPieces: false,
     checkCommand: createCommandCheck(reducer),
     checkQuery: createQueryCheck(reducer),
     logicOf: (log) => new ReducerLogic(reducer, log),
@@ -195,8 +195,8 @@ export function keyedCodecs<State, Command, Result, Query, Answer>(
     command: commandCodecOf((value) => {
       const [key, command] = expectTuple(value, 2);
       if (key !== "") return [checkKey(key), checkCommand(command)];
-      const isPiece = kind.takesOutcomePieces && isOutcomePiece(command);
-      return [key, (isPiece ? checkOutcomePiece(command) : checkMachineCommand(command, checkKey)) as Command];
+      const isPiece = kind.takesRunRecordPieces && isRunRecordPiece(command);
+      return [key, (isPiece ? checkRunRecordPiece(command) : checkMachineCommand(command, checkKey)) as Command];
     }),
     result: codecs.result,
     query: codecOf(createKeyedQueryCheck(kind.checkQuery)),

@@ -12,7 +12,7 @@ export interface AppliedRoom {
 
 /** What a leader reads of the rooms whose code it runs. Nothing here changes them. */
 export class LeaderView<State = unknown> {
-  readonly uploads: Pick<RoomUploads, "joinOutcome">;
+  readonly uploads: Pick<RoomUploads, "joinRunRecord">;
   /** Whether the timer of a room yields to the claim of a transaction. */
   readonly timerYields: (key: string) => boolean;
   readonly #states: KeyStates<State>;

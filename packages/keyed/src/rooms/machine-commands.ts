@@ -2,13 +2,19 @@
 import { type Check, checkList, commandVersions, type Versions } from "@quorate/base";
 import { KEY_LIST_MAX, type KeyedConvertCommand, type RestartTimers } from "./definition.ts";
 import { checkRoomEdit, isRoomEdit, type RoomEdit } from "./room-edits.ts";
-import { checkRoomUpload, isOutcomePiece, isRoomUpload, type OutcomePiece, type RoomUpload } from "./room-uploads.ts";
+import {
+  checkRoomUpload,
+  isRunRecordPiece,
+  isRoomUpload,
+  type RunRecordPiece,
+  type RoomUpload,
+} from "./room-uploads.ts";
 
 interface CommandsByKind {
   convert: KeyedConvertCommand[1];
   edit: RoomEdit;
   upload: RoomUpload;
-  outcomePiece: OutcomePiece;
+  outcomePiece: RunRecordPiece;
   restartTimers: RestartTimers;
 }
 type Kind = keyof CommandsByKind;
@@ -26,7 +32,7 @@ function kindOf(given: unknown): Kind {
   const command = given as MachineCommand;
   if (isRoomEdit(command)) return "edit";
   if (isRoomUpload(command)) return "upload";
-  if (isOutcomePiece(command)) return "outcomePiece";
+  if (isRunRecordPiece(command)) return "outcomePiece";
   if (isRestart(command)) return "restartTimers";
   command satisfies CommandsByKind["convert"];
   return "convert";
@@ -37,7 +43,7 @@ export function isRestart(command: unknown): command is RestartTimers {
   return typeof command === "object" && command !== null && "restartTimers" in command && !("convert" in command);
 }
 
-/** Only deployed rooms take an `OutcomePiece`, and check it themselves. */
+/** Only deployed rooms take a `RunRecordPiece`, and check it themselves. */
 export function checkMachineCommand(command: unknown, checkKey: Check<string>): MachineCommand {
   if (isRoomEdit(command)) return checkRoomEdit(command);
   if (isRoomUpload(command)) return checkRoomUpload(command);

@@ -19,14 +19,14 @@ export interface RoomUpload {
 /** `more`: send the next piece. `gap`: start again, because the session has ended or the room has moved. */
 export type RoomUploadResult = RoomEditResult | "more" | "gap";
 
-/** A piece of an outcome that is too large for a command. The leader sends it with the empty key, and no session. */
-export interface OutcomePiece {
-  /** The id of the outcome; 0 deletes all that are kept. */
+/** A piece of a run record that is too large for a command. The leader sends it with the empty key, and no session. */
+export interface RunRecordPiece {
+  /** The id of the run record; 0 deletes all that are kept. The key is stored, so it must not change. */
   readonly outcomePiece: number;
   readonly bytes: Uint8Array;
 }
 
-/** The pieces that have arrived. Outcomes have session 0, and their id as checksum. */
+/** The pieces that have arrived. Run records have session 0, and their id as checksum. */
 export type OpenUpload = readonly [session: number, key: string, checksum: number, pieces: readonly Uint8Array[]];
 
 const checkNatural = checkInt(0, Number.MAX_SAFE_INTEGER);
@@ -51,14 +51,14 @@ export function checkRoomUpload(upload: RoomUpload): RoomUpload {
   return { uploadRoom: replaceRoom, record, overwrites, offset, total, checksum };
 }
 
-export function isOutcomePiece(command: unknown): command is OutcomePiece {
+export function isRunRecordPiece(command: unknown): command is RunRecordPiece {
   if (typeof command !== "object" || command === null || !("outcomePiece" in command)) return false;
   // In stored entries, a command with further fields is of another kind.
   return Object.keys(command).length === 2 && "bytes" in command;
 }
 
-export function checkOutcomePiece(command: unknown): OutcomePiece {
-  const { outcomePiece, bytes } = command as OutcomePiece;
+export function checkRunRecordPiece(command: unknown): RunRecordPiece {
+  const { outcomePiece, bytes } = command as RunRecordPiece;
   return { outcomePiece: checkNatural(outcomePiece), bytes: checkBytes(Infinity)(bytes) };
 }
 
@@ -105,18 +105,18 @@ export class RoomUploads {
     return this.open.find((each) => each[0] === session && each[1] === uploadRoom && each[2] === checksum);
   }
 
-  addOutcomePiece({ outcomePiece: id, bytes }: OutcomePiece): void {
+  addRunRecordPiece({ outcomePiece: id, bytes }: RunRecordPiece): void {
     if (id === 0) return this.sessionEnded(0);
-    const earlier = this.#findOutcome(id);
+    const earlier = this.#findRunRecord(id);
     this.open = [...this.open.filter((each) => each !== earlier), [0, "", id, [...(earlier?.[3] ?? []), bytes]]];
   }
 
   /** Returns the pieces that have arrived. A piece may be missing or repeated, so the caller must check the whole. */
-  joinOutcome(id: number): Uint8Array {
-    return concatenate(this.#findOutcome(id)?.[3] ?? []);
+  joinRunRecord(id: number): Uint8Array {
+    return concatenate(this.#findRunRecord(id)?.[3] ?? []);
   }
 
-  #findOutcome(id: number): OpenUpload | undefined {
+  #findRunRecord(id: number): OpenUpload | undefined {
     return this.open.find(([session, , checksum]) => session === 0 && checksum === id);
   }
 

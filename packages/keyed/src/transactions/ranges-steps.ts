@@ -209,7 +209,7 @@ export class RangesStep {
 
   /** The client retries after a conflict, so the leader need not run methods to find an earlier failure. */
   #chooseAbort(own: LocalAbort | null, ofParticipant: LocalAbort | null): LocalAbort | null {
-    const isBlocked = ofParticipant?.cause === "blocked" && this.#step.machines.rules.conflictsNeedNoOutcomes;
+    const isBlocked = ofParticipant?.cause === "blocked" && this.#step.machines.rules.conflictsNeedNoRunRecords;
     return isBlocked && own?.cause === "stale" ? ofParticipant : earlierAbort(own, ofParticipant);
   }
 

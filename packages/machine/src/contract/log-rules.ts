@@ -37,7 +37,7 @@ const LOG_RULES = {
    * count against the limit of the history of keyspaces.
    */
   keepsRowsApart: { since: 5 },
-  /** The leader runs deployed code and its timers, and the log stores the outcomes. */
+  /** The leader runs deployed code and its timers, and the log stores the run records. */
   leaderRunsCode: { since: 6 },
   /** Keyspaces keep the indexes of tables. */
   keepsIndexes: { since: 6 },
@@ -59,8 +59,8 @@ const LOG_RULES = {
   expiresCallResults: { since: 7 },
   /** The claims of plain calls end when their keys move away (rule 38). */
   movesEndCallClaims: { since: 7 },
-  /** A `decide` after a participant's conflict needs no outcomes of deployed rooms (deploy rule 31). */
-  conflictsNeedNoOutcomes: { since: 7 },
+  /** A `decide` after a participant's conflict needs no run records of deployed rooms (deploy rule 31). */
+  conflictsNeedNoRunRecords: { since: 7 },
   /** No command of an ordered session overtakes one that was refused as `OVERLOADED` (rule 23). */
   refusalsKeepOrder: { since: 8 },
   /** A session with too many unreleased results is evicted, and ends only when its lease is over (rule 25). */

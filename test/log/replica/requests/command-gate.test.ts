@@ -82,7 +82,7 @@ test("a renewal does not wait for the settles of its session", () => {
 
 test("the commands of a lane keep their order across sessions, and none of them is dropped", () => {
   const { gate, ready, add, apply } = createGate();
-  const all = [...add(300, { session: 1, lane: "outcomes" }), ...add(1, { session: 2, lane: "outcomes" })];
+  const all = [...add(300, { session: 1, lane: "run-records" }), ...add(1, { session: 2, lane: "run-records" })];
   assert.equal(gate.drop(all[299]), false);
   const applied = [];
   while (ready.length > 0) applied.push(...apply().batch);

@@ -21,7 +21,7 @@ export function bug(
 
 const CODE = "app/src/machines/code-machine.ts";
 const CALLS = "app/src/runner/room-calls.ts";
-const APPLY = "app/src/machines/apply-outcome.ts";
+const APPLY = "app/src/machines/apply-run-record.ts";
 const BASE_CHECK = "base !== null && base !== baseOf(stored)";
 
 export const deployBugs: readonly Mutant[] = [
@@ -81,7 +81,7 @@ export const deployBugs: readonly Mutant[] = [
     "if (found >= 0) {",
     "if (found >= 0 && entries[found]!.value.length === 0) {",
   ]),
-  bug("231", "deploys", ["U9", "X3"], "An outcome applies to any state of its room.", [
+  bug("231", "deploys", ["U9", "X3"], "A run record applies to any state of its room.", [
     APPLY,
     BASE_CHECK,
     `change === null && ${BASE_CHECK}`,
@@ -91,17 +91,17 @@ export const deployBugs: readonly Mutant[] = [
     BASE_CHECK,
     `ending !== "refusal" && ${BASE_CHECK}`,
   ]),
-  bug("233", "deploys", ["U10"], "The outcome of old code applies after a deploy.", [
+  bug("233", "deploys", ["U10"], "The run record of old code applies after a deploy.", [
     APPLY,
     "deploy !== inForce.deploy",
     "deploy > inForce.deploy",
   ]),
-  bug("234", "deploys", ["K10", "X1"], "The session stores a stale outcome as the result of its request.", [
+  bug("234", "deploys", ["K10", "X1"], "The session stores a stale run record as the result of its request.", [
     "machine/src/step/requests.ts",
     ' && settlement.error !== "TOO_STALE"',
     "",
   ]),
-  bug("235", "deploys", ["U10"], "A node passes on an outcome that a client has made.", [
+  bug("235", "deploys", ["U10"], "A node passes on a run record that a client has made.", [
     "cluster/src/deploys/find-calls.ts",
     "error === FORGED || isResourceFailure(error)",
     "isResourceFailure(error)",

@@ -25,7 +25,7 @@ import {
   stuckRoom,
 } from "./deployed-app.ts";
 import { Orders } from "./orders.ts";
-import { OutcomeChecker } from "./outcome-checker.ts";
+import { RunRecordChecker } from "./run-record-checker.ts";
 import { RunnerStrikes } from "./runner-strikes.ts";
 import {
   attempt,
@@ -95,7 +95,7 @@ class Deploys implements Workload {
     this.#orders = new Orders(run, cluster, connect);
     this.#runners = new RunnerStrikes(cluster);
     this.strikes = { ...this.#orders.strikes, ...this.#runners.strikes };
-    cluster.observe(new OutcomeChecker(run));
+    cluster.observe(new RunRecordChecker(run));
     this.#ids = drawNames(run.random("marked rooms"), 4);
     this.targets = [...this.#ids.map((id) => roomTarget(APP_MACHINE, `marks/${id}`)), ...this.#orders.targets];
   }

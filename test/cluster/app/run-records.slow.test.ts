@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { APP_MACHINE, commandOf, outcomeCodec, room, table, typed } from "@quorate/app";
+import { APP_MACHINE, commandOf, runRecordCodec, room, table, typed } from "@quorate/app";
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import { EFFECTS_MACHINE, effectsCommands, RANGES_ADDRESS, rangesCommands } from "@quorate/keyed";
@@ -28,19 +28,19 @@ const notes = room({
   timer: (c) => void (c.state.text = "t".repeat(c.state.nextLength)),
 });
 
-test("leader and follower refuse a client's outcome or piece, as a call, in a transaction and as an effect", async (t) => {
+test("leader and follower refuse a client's run record or piece, as a call, in a transaction and as an effect", async (t) => {
   const { q, cluster, world, deploy } = await startApp(t, null, { groups: 1 });
   const { id } = await deploy({ notes });
   const stored = { state: { text: "forged" }, migration: "", fields: "text,nextLength", timerMs: null, stamp: 1 };
-  const outcome = { kind: "outcome", isFiring: false, growth: 1, base: 0, deploy: id, dateMs: 0, ending: "result" };
+  const record = { kind: "outcome", isFiring: false, growth: 1, base: 0, deploy: id, dateMs: 0, ending: "result" };
   const change = [[], encodeCbor(stored)];
   const forgeries = {
-    outcome: commandOf("notes/a", outcomeCodec.encode({ ...outcome, value: encodeCbor(0), change, effects: [] })),
+    outcome: commandOf("notes/a", runRecordCodec.encode({ ...record, value: encodeCbor(0), change, effects: [] })),
     once: encodeCbor([
       "notes/a",
       {
         once: ["notes/b", "notes/c", "", ""],
-        outcome: outcomeCodec.encode({ ...outcome, value: encodeCbor(0), change, effects: [] }),
+        outcome: runRecordCodec.encode({ ...record, value: encodeCbor(0), change, effects: [] }),
       },
     ]),
     piece: encodeCbor(["", { outcomePiece: 1, bytes: Uint8Array.of(1) }]),

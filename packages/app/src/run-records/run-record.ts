@@ -22,7 +22,7 @@ import type { StoredRoom } from "../runtime/contract.ts";
 import { applyPatch, diff } from "./patch.ts";
 
 /**
- * A room that an outcome has written. No other state of the room has the same stamp. The state may have chunks, so
+ * A room that a run record has written. No other state of the room has the same stamp. The state may have chunks, so
  * `expand` it before it goes to a client or a query.
  */
 export interface StampedRoom extends StoredRoom {
@@ -36,7 +36,8 @@ export type Ending = "result" | "too-large" | "refusal" | "not-ready" | "fault";
 /** The steps of a patch and its values; or no steps, and the whole room; or neither, which deletes the room. */
 export type Change = readonly [steps: readonly number[], values: Uint8Array];
 
-export interface Outcome {
+export interface RunRecord {
+  /** The name under which releases know this command. */
   readonly kind: "outcome";
   /** Whether the timer has caused it. */
   readonly isFiring: boolean;
@@ -53,8 +54,8 @@ export interface Outcome {
   readonly effects: readonly (readonly [machine: string, key: string, bytes: Uint8Array])[];
 }
 
-/** Stands for an outcome that has gone ahead in pieces. */
-export interface UploadedOutcome extends Pick<Outcome, "isFiring" | "growth"> {
+/** Stands for a run record that has gone ahead in pieces. */
+export interface UploadedRunRecord extends Pick<RunRecord, "isFiring" | "growth"> {
   readonly kind: "uploaded";
   readonly id: number;
   readonly checksum: number;
@@ -65,8 +66,8 @@ export const NO_BYTES: Uint8Array = new Uint8Array(0);
 const [natural, anyBytes, anyText] = [checkInt(0, Number.MAX_SAFE_INTEGER), checkBytes(Infinity), checkText(Infinity)];
 const head = { isFiring: checkBoolean, growth: checkInt(-1, 1) };
 
-export const outcomeKinds: VersionedField<Outcome | UploadedOutcome, "log"> = commandUnion<
-  Outcome | UploadedOutcome,
+export const runRecordKinds: VersionedField<RunRecord | UploadedRunRecord, "log"> = commandUnion<
+  RunRecord | UploadedRunRecord,
   "log"
 >({
   outcome: {
@@ -86,11 +87,11 @@ export const outcomeKinds: VersionedField<Outcome | UploadedOutcome, "log"> = co
   uploaded: { number: 2, since: { log: 6 }, fields: { ...head, id: natural, checksum: natural } },
 });
 
-export const outcomeCodec: Codec<Outcome | UploadedOutcome> = messageCodec(outcomeKinds);
+export const runRecordCodec: Codec<RunRecord | UploadedRunRecord> = messageCodec(runRecordKinds);
 
-/** Returns the command of `quorate.app` that brings an encoded outcome to a room. */
-export function commandOf(key: string, outcome: Uint8Array): Uint8Array {
-  return encodeTuple([key, outcome]);
+/** Returns the command of `quorate.app` that brings an encoded run record to a room. */
+export function commandOf(key: string, record: Uint8Array): Uint8Array {
+  return encodeTuple([key, record]);
 }
 
 const checksums = new WeakMap<StoredRoom, number>();
@@ -122,7 +123,10 @@ export function withoutStamp(room: StampedRoom | null): StoredRoom | null {
 }
 
 /** Both rooms must be sealed. Null is one that is not stored. */
-export function describeChange(old: StampedRoom | null, next: StampedRoom | null): Pick<Outcome, "change" | "growth"> {
+export function describeChange(
+  old: StampedRoom | null,
+  next: StampedRoom | null,
+): Pick<RunRecord, "change" | "growth"> {
   if (next === old) return { change: null, growth: 0 };
   if (next === null) return { change: [[], NO_BYTES], growth: -1 };
   const growth = old === null ? 1 : Math.sign(weightOf(next.state) - weightOf(old.state));
@@ -137,7 +141,7 @@ export function applyChange(old: StampedRoom | null, [steps, bytes]: Change): St
   return applyPatch(old, { steps, values: decodeSealedItems(bytes) }) as StampedRoom;
 }
 
-/** The deploy and the date under which an outcome is made. The date is null while the log has none. */
+/** The deploy and the date under which a run record is made. The date is null while the log has none. */
 export interface Setting {
   readonly deploy: number;
   readonly dateMs: number | null;
@@ -145,7 +149,7 @@ export interface Setting {
 
 const utf8Encoder = new TextEncoder();
 
-/** Encodes the outcome of a call that has changed nothing, because of `reason`. */
+/** Encodes the run record of a call that has changed nothing, because of `reason`. */
 export function encodeFailure(
   base: number | null,
   { deploy, dateMs }: Setting,
@@ -154,20 +158,20 @@ export function encodeFailure(
 ): Uint8Array {
   const nothing = { isFiring: false, growth: 0, change: null, effects: [] };
   const value = utf8Encoder.encode(reason);
-  return outcomeCodec.encode({ kind: "outcome", ...nothing, base, deploy, dateMs: dateMs ?? 0, ending, value });
+  return runRecordCodec.encode({ kind: "outcome", ...nothing, base, deploy, dateMs: dateMs ?? 0, ending, value });
 }
 
-/** Encodes the outcome of a timer. */
+/** Encodes the run record of a timer. */
 export function encodeFiring(
   old: StampedRoom,
   next: StampedRoom | null,
   { deploy, dateMs }: Setting,
-  effects: Outcome["effects"],
+  effects: RunRecord["effects"],
 ): Uint8Array {
   const { change, growth } = describeChange(old, next);
   // No shortage of memory delays a timer.
   const firing = { isFiring: true, growth: Math.min(0, growth), ending: "result", value: NO_BYTES } as const;
-  return outcomeCodec.encode({
+  return runRecordCodec.encode({
     kind: "outcome",
     ...firing,
     base: baseOf(old),

@@ -4,7 +4,7 @@
  *
  * The timer cannot starve, because it yields only to transactions that are older than its last firing.
  */
-import { isDue, type StampedRoom } from "./outcome.ts";
+import { isDue, type StampedRoom } from "./run-record.ts";
 
 /** A timer with a longer period is not fast, and no timer yields for longer. Replays depend on this value. */
 const YIELD_MS_MAX = 10_000;

@@ -14,31 +14,31 @@ import {
   type TimedState,
   TimedStates,
 } from "@quorate/machine";
-import { yieldsTo } from "../outcomes/fast-timers.ts";
-import { decodeRoom, type StampedRoom, withoutStamp } from "../outcomes/outcome.ts";
+import { yieldsTo } from "../run-records/fast-timers.ts";
+import { decodeRoom, type StampedRoom, withoutStamp } from "../run-records/run-record.ts";
 import type { AppAnswer, AppCall, AppQuery } from "./app-messages.ts";
-import { applyOutcome, EncodedResult, joinUploaded } from "./apply-outcome.ts";
+import { applyRunRecord, EncodedResult, joinUploaded } from "./apply-run-record.ts";
 import { type AppLog, codeOf, notDeployed, roomsOf } from "./code-machine.ts";
 import {
   type AppCommand,
   askRoom,
   deployedCode,
-  isOutcome,
+  isRunRecord,
   presentRoom,
   ROOM_NEEDS,
   type Stored,
 } from "./deployed-rooms.ts";
 import {
-  isOnceOutcome,
-  type OnceOutcome,
+  isOnceRunRecord,
+  type OnceRunRecord,
   repeatResult,
   RESULT_ROWS,
   resultKeysOf,
   storeResult,
 } from "./stored-results.ts";
 
-/** Deployed rooms: the leader has run their code and their timers, and each replica applies the outcomes. */
-export class OutcomeLogic
+/** Deployed rooms: the leader has run their code and their timers, and each replica applies the run records. */
+export class RunRecordLogic
   extends TimedStates<Stored>
   implements RoomLogic<Stored, AppCommand, unknown, AppQuery, AppAnswer>
 {
@@ -77,15 +77,15 @@ export class OutcomeLogic
     key: string,
     dueMs: number = Infinity,
   ): readonly [TimedState<Stored>, EncodedResult] {
-    if (isOnceOutcome(command)) return this.#applyOnce({ state, dueMs }, command, at, key);
-    const isFiring = isOutcome(command) && command.isFiring;
+    if (isOnceRunRecord(command)) return this.#applyOnce({ state, dueMs }, command, at, key);
+    const isFiring = isRunRecord(command) && command.isFiring;
     if (isFiring && roomsOf(this.#log)!.timerYields(key)) throw KEY_RESERVED;
     if (!isFiring && dueMs > at.logTimeMs && dueMs <= at.logTimeMs + POSTPONED_MS) this.refuseIfPostponed(state, at);
-    if (!isOutcome(command)) return this.#refuseCall(command);
+    if (!isRunRecord(command)) return this.#refuseCall(command);
     const log = this.#log;
-    const outcome = command.kind === "uploaded" ? joinUploaded(command, roomsOf(log)!) : command;
+    const record = command.kind === "uploaded" ? joinUploaded(command, roomsOf(log)!) : command;
     const inForce = { deploy: codeOf(log).id, dateMs: log.date?.nowMs ?? null };
-    const [next, result] = applyOutcome(state, outcome, inForce, this.#room.begin(key, true));
+    const [next, result] = applyRunRecord(state, record, inForce, this.#room.begin(key, true));
     const timed = this.timed((next === state || isFiring ? next : SEALED_STATES.keep(next)) as Stored);
     const effects = this.#room.end();
     if (effects === null) return [timed, result];
@@ -96,7 +96,7 @@ export class OutcomeLogic
 
   #applyOnce(
     before: TimedState<Stored>,
-    { once, outcome }: OnceOutcome,
+    { once, outcome: record }: OnceRunRecord,
     at: At,
     key: string,
   ): readonly [TimedState<Stored>, EncodedResult] {
@@ -106,7 +106,7 @@ export class OutcomeLogic
       const earlier = rows.readSideRow(each);
       if (earlier !== undefined) return [before, new EncodedResult(repeatResult(once, earlier))];
     }
-    const [next, result] = this.apply(before.state, outcome, at, key, before.dueMs);
+    const [next, result] = this.apply(before.state, record, at, key, before.dueMs);
     if (result.bytes === null) return [next, result];
     const sideRows = storeResult(once, result.bytes, rows.readSideRow(usageKey), this.#log.date?.nowMs ?? 0);
     return [{ ...next, sideRows }, result];
@@ -129,8 +129,8 @@ export class OutcomeLogic
   }
 
   growthOf(command: AppCommand): number {
-    if (isOnceOutcome(command)) return command.outcome.growth < 0 ? -1 : 1;
-    return isOutcome(command) ? command.growth : 0;
+    if (isOnceRunRecord(command)) return command.outcome.growth < 0 ? -1 : 1;
+    return isRunRecord(command) ? command.growth : 0;
   }
 
   ask(state: Stored, query: AppQuery, key: string): Soon<AppAnswer> {

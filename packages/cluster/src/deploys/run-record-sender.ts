@@ -1,12 +1,12 @@
-import { APP_MACHINE, commandOf, NO_BYTES, outcomeCodec } from "@quorate/app";
+import { APP_MACHINE, commandOf, NO_BYTES, runRecordCodec } from "@quorate/app";
 import { crc32c, encodeCbor, type QueuedRequestId, QuorateError, type RequestId } from "@quorate/base";
 import type { Done } from "@quorate/log";
-import type { OutcomePiece } from "@quorate/keyed";
+import type { RunRecordPiece } from "@quorate/keyed";
 import type { Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { Bugs } from "../runtime/bugs.ts";
 
-/** What a command has besides its piece. An outcome of this size is no larger than what would stand for it. */
+/** What a command has besides its piece. A run record of this size is no larger than what would stand for it. */
 const OVERHEAD_BYTES = 64;
 
 /** A command, of which `rebuild` replaces the calls. */
@@ -17,9 +17,9 @@ export interface Envelope {
   rebuild(replacements: readonly Uint8Array[]): Uint8Array;
 }
 
-export type KeyedOutcome = readonly [key: string, outcome: Uint8Array];
+export type KeyedRunRecord = readonly [key: string, record: Uint8Array];
 
-export interface OutcomeSenderContext {
+export interface RunRecordSenderContext {
   readonly served: ServedReplica;
   readonly bugs: Bugs;
   readonly commandBytesMax: () => number;
@@ -27,57 +27,59 @@ export interface OutcomeSenderContext {
   readonly nextNonce: () => number;
 }
 
-/** Submits outcomes to the log of a group. Those that do not fit into a command go ahead in pieces (deploy rule 15). */
-export class OutcomeSender {
-  readonly #context: OutcomeSenderContext;
+/**
+ * Submits run records to the log of a group. Those that do not fit into a command go ahead in pieces (deploy rule 15).
+ */
+export class RunRecordSender {
+  readonly #context: RunRecordSenderContext;
   /** The log keeps the pieces of one command at a time. */
   #lastUpload: Promise<unknown> = Promise.resolve();
 
-  constructor(context: OutcomeSenderContext) {
+  constructor(context: RunRecordSenderContext) {
     this.#context = context;
   }
 
-  send(envelope: Envelope, outcomes: readonly KeyedOutcome[], done: Done<Reply>): void {
+  send(envelope: Envelope, records: readonly KeyedRunRecord[], done: Done<Reply>): void {
     const { served, bugs, commandBytesMax } = this.#context;
-    const command = envelope.rebuild(outcomes.map(([key, outcome]) => commandOf(key, outcome)));
+    const command = envelope.rebuild(records.map(([key, record]) => commandOf(key, record)));
     if (command.length <= commandBytesMax())
       return served.submit(inLane(envelope.request), envelope.releasedTo, envelope.machine, command, done);
     this.#lastUpload = this.#lastUpload
-      .then(() => this.#sendInPieces(envelope, outcomes))
+      .then(() => this.#sendInPieces(envelope, records))
       .then(
         (reply) => done(null, reply),
         (error: unknown) => done(bugs.triage("runs", error), undefined as never),
       );
   }
 
-  /** The outcome of a timer needs no session, because it applies to one state only. */
-  sendFiring(firing: KeyedOutcome, done: Done<Reply>): void {
+  /** The run record of a timer needs no session, because it applies to one state only. */
+  sendFiring(firing: KeyedRunRecord, done: Done<Reply>): void {
     this.send(this.#withoutSession(), [firing], done);
   }
 
-  async #sendInPieces(envelope: Envelope, outcomes: readonly KeyedOutcome[]): Promise<Reply> {
+  async #sendInPieces(envelope: Envelope, records: readonly KeyedRunRecord[]): Promise<Reply> {
     // An earlier leader may have left some.
     await this.#sendPiece({ outcomePiece: 0, bytes: NO_BYTES });
     const commands: Uint8Array[] = [];
-    for (const [key, outcome] of outcomes)
-      commands.push(commandOf(key, outcome.length <= OVERHEAD_BYTES ? outcome : await this.#upload(outcome)));
+    for (const [key, record] of records)
+      commands.push(commandOf(key, record.length <= OVERHEAD_BYTES ? record : await this.#upload(record)));
     const reply = this.#submit(envelope, commands);
     const cleared = this.#sendPiece({ outcomePiece: 0, bytes: NO_BYTES });
     await Promise.allSettled([reply, cleared]);
     return reply;
   }
 
-  /** Returns what stands for the outcome. */
-  async #upload(outcome: Uint8Array): Promise<Uint8Array> {
+  /** Returns what stands for the run record. */
+  async #upload(record: Uint8Array): Promise<Uint8Array> {
     const [id, size] = [this.#context.nextNonce(), this.#context.commandBytesMax() - OVERHEAD_BYTES];
-    for (let offset = 0; offset < outcome.length; offset += size)
-      await this.#sendPiece({ outcomePiece: id, bytes: outcome.subarray(offset, offset + size) });
-    const { isFiring, growth } = outcomeCodec.decode(outcome);
-    return outcomeCodec.encode({ kind: "uploaded", isFiring, growth, id, checksum: crc32c(outcome) >>> 0 });
+    for (let offset = 0; offset < record.length; offset += size)
+      await this.#sendPiece({ outcomePiece: id, bytes: record.subarray(offset, offset + size) });
+    const { isFiring, growth } = runRecordCodec.decode(record);
+    return runRecordCodec.encode({ kind: "uploaded", isFiring, growth, id, checksum: crc32c(record) >>> 0 });
   }
 
   /** Its error must not pass for that of the request, which is not submitted then. */
-  #sendPiece(piece: OutcomePiece): Promise<Reply> {
+  #sendPiece(piece: RunRecordPiece): Promise<Reply> {
     return this.#submit(this.#withoutSession(), [encodeCbor(["", piece])]).catch((error: QuorateError) => {
       throw unsettled(error, "not-applied");
     });
@@ -98,9 +100,9 @@ export class OutcomeSender {
   }
 }
 
-/** Outcomes build on each other across sessions, so the log must not reorder them. */
+/** Run records build on each other across sessions, so the log must not reorder them. */
 function inLane({ session, number }: RequestId): QueuedRequestId {
-  return { session, number, lane: "outcomes" };
+  return { session, number, lane: "run-records" };
 }
 
 /** Returns a copy of an error that no client takes for the stored result of its request. */

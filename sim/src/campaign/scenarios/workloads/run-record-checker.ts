@@ -1,4 +1,4 @@
-import { APP_MACHINE, CODE_MACHINE, findCode, outcomeCodec } from "@quorate/app";
+import { APP_MACHINE, CODE_MACHINE, findCode, runRecordCodec } from "@quorate/app";
 import { decodeCbor, type RequestId } from "@quorate/base";
 import { type Composite, machineNameOf, machinesOf, type Settlement } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
@@ -6,8 +6,10 @@ import { IgnoringObserver } from "../../../world/facts/observer.ts";
 import { commandsOf } from "../../../world/state/value.ts";
 import type { ScenarioRun } from "../scenario.ts";
 
-/** Checks the deploy and the date of the outcomes of single calls and timers, which no client can see (deploy rule 13). */
-export class OutcomeChecker extends IgnoringObserver {
+/**
+ * Checks the deploy and the date of the run records of single calls and timers, which no client can see (deploy rule 13).
+ */
+export class RunRecordChecker extends IgnoringObserver {
   readonly #run: ScenarioRun;
   /** For each command of the present step: whether it has taken effect there. */
   #areApplied: boolean[] = [];
@@ -30,12 +32,12 @@ export class OutcomeChecker extends IgnoringObserver {
     for (const [index, { machine, command }] of commands.entries()) {
       if (index < lastDeploy || areApplied[index] !== true || machineNameOf(machine) !== APP_MACHINE) continue;
       const [key, bytes] = decodeCbor(command) as readonly [string, unknown];
-      const outcome = bytes instanceof Uint8Array ? outcomeCodec.decode(bytes) : null;
-      if (outcome?.kind !== "outcome") continue;
+      const record = bytes instanceof Uint8Array ? runRecordCodec.decode(bytes) : null;
+      if (record?.kind !== "outcome") continue;
       const log = machinesOf(composite);
       const [deploy, dateMs] = [findCode(log)!.id, log.date?.nowMs ?? 0];
-      if (outcome.deploy === deploy && outcome.dateMs <= dateMs) continue;
-      const what = `an outcome for ${key} of deploy ${outcome.deploy} and date ${outcome.dateMs}`;
+      if (record.deploy === deploy && record.dateMs <= dateMs) continue;
+      const what = `a run record for ${key} of deploy ${record.deploy} and date ${record.dateMs}`;
       this.#run.fail(
         "U10",
         `slot ${entry.slot} of group ${group}, at deploy ${deploy} and date ${dateMs}, has applied ${what}`,

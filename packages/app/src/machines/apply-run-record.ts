@@ -1,16 +1,16 @@
-/** Checks an outcome against its room, and applies it. It runs no code of the application. */
+/** Checks a run record against its room, and applies it. It runs no code of the application. */
 import { crc32c } from "@quorate/base";
 import type { LeaderView } from "@quorate/keyed";
 import { type CallRoom, notReady, repeatRefusal, STALE } from "@quorate/machine";
 import {
   applyChange,
   baseOf,
-  type Outcome,
-  outcomeCodec,
+  type RunRecord,
+  runRecordCodec,
   type Setting,
   type StampedRoom,
-  type UploadedOutcome,
-} from "../outcomes/outcome.ts";
+  type UploadedRunRecord,
+} from "../run-records/run-record.ts";
 
 /** A result that the runner has encoded; null if it was too large. */
 export class EncodedResult {
@@ -23,16 +23,16 @@ export class EncodedResult {
 
 const utf8Decoder = new TextDecoder();
 
-export function joinUploaded({ id, checksum }: UploadedOutcome, { uploads }: LeaderView): Outcome {
-  const bytes = uploads.joinOutcome(id);
+export function joinUploaded({ id, checksum }: UploadedRunRecord, { uploads }: LeaderView): RunRecord {
+  const bytes = uploads.joinRunRecord(id);
   if (bytes.length === 0 || crc32c(bytes) >>> 0 !== checksum) throw STALE;
-  return outcomeCodec.decode(bytes) as Outcome;
+  return runRecordCodec.decode(bytes) as RunRecord;
 }
 
 /** @param inForce - that of the log. */
-export function applyOutcome(
+export function applyRunRecord(
   stored: StampedRoom | null,
-  { base, deploy, dateMs, ending, value, change, effects }: Outcome,
+  { base, deploy, dateMs, ending, value, change, effects }: RunRecord,
   inForce: Setting,
   room: CallRoom,
 ): readonly [next: StampedRoom | null | undefined, result: EncodedResult] {
