@@ -107,7 +107,7 @@ export {
   notReady,
   reasonInMessage,
   repeatRefusal,
-  STALE,
+  OUTDATED,
 } from "./contract/refuse.ts";
 export { refusalTextOf, refusalTextOfError, refusedError, splitRefusal } from "./contract/refusal-text.ts";
 export type { LocalReducer } from "./reducer/local-reducer.ts";

@@ -1,7 +1,7 @@
 /** Checks a run record against its room, and applies it. It runs no code of the application. */
 import { crc32c } from "@quorate/base";
 import type { LeaderView } from "@quorate/keyed";
-import { type CallRoom, notReady, repeatRefusal, STALE } from "@quorate/machine";
+import { type CallRoom, notReady, repeatRefusal, OUTDATED } from "@quorate/machine";
 import {
   applyChange,
   baseOf,
@@ -25,7 +25,7 @@ const utf8Decoder = new TextDecoder();
 
 export function joinUploaded({ id, checksum }: UploadedRunRecord, { uploads }: LeaderView): RunRecord {
   const bytes = uploads.joinRunRecord(id);
-  if (bytes.length === 0 || crc32c(bytes) >>> 0 !== checksum) throw STALE;
+  if (bytes.length === 0 || crc32c(bytes) >>> 0 !== checksum) throw OUTDATED;
   return runRecordCodec.decode(bytes) as RunRecord;
 }
 
@@ -36,9 +36,9 @@ export function applyRunRecord(
   inForce: Setting,
   room: CallRoom,
 ): readonly [next: StampedRoom | null | undefined, result: EncodedResult] {
-  if (base !== null && base !== baseOf(stored)) throw STALE;
-  if (deploy !== inForce.deploy) throw STALE;
-  if (dateMs > (inForce.dateMs ?? 0)) throw STALE;
+  if (base !== null && base !== baseOf(stored)) throw OUTDATED;
+  if (deploy !== inForce.deploy) throw OUTDATED;
+  if (dateMs > (inForce.dateMs ?? 0)) throw OUTDATED;
   if (ending === "refusal") repeatRefusal(utf8Decoder.decode(value));
   if (ending === "not-ready") notReady(utf8Decoder.decode(value));
   if (ending === "fault") throw new Error(utf8Decoder.decode(value));

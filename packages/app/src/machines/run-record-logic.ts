@@ -10,7 +10,7 @@ import {
   rulesOf,
   SEALED_STATES,
   type Soon,
-  STALE,
+  OUTDATED,
   type TimedState,
   TimedStates,
 } from "@quorate/machine";
@@ -125,7 +125,7 @@ export class RunRecordLogic
   #refuseCall([, , deploy]: AppCall): never {
     this.code.require(deploy);
     if (this.code.id() === 0) notDeployed();
-    throw STALE;
+    throw OUTDATED;
   }
 
   growthOf(command: AppCommand): number {

@@ -8,7 +8,7 @@
  * 2. If the runner lacks the state of a room, the job is held until the room's run records are applied, and its row is in
  *    memory. If the log will probably turn the command away, it goes there without a run (deploy rule 31).
  * 3. The job becomes a task, a message to the runner. The runner executes it on the guess, and the run record goes to the log.
- * 4. If the run record is stale, or the runner has not answered, the job goes back to the gate.
+ * 4. If the run record is outdated, or the runner has not answered, the job goes back to the gate.
  *
  * Invariants:
  * - The calls of one session for one room reach a runner in the order of their arrival.
@@ -59,7 +59,7 @@ import type { Lane, RunnerPool } from "./runner-pool.ts";
 const RUNS_MAX = 12;
 /** A job that has come back so often runs whatever the forecast says. */
 const FORECASTS_MAX = 4;
-/** No log with code has deploy 0, so this run record is stale unless a stored result answers its call. */
+/** No log with code has deploy 0, so this run record is outdated unless a stored result answers its call. */
 const NO_RUN_RECORD = encodeFailure(null, { deploy: 0, dateMs: 0 }, "fault", "");
 /** While states of this size wait for a runner, no more are read, and the jobs look again after a pause. */
 const QUEUED = { bytesMax: 8 << 20, pauseMs: 5 };
@@ -85,7 +85,7 @@ export interface Submission extends Envelope, Calls {
   readonly command: Uint8Array;
 }
 
-/** A command or a timer, from its arrival until the log has a run record of it that is not stale. */
+/** A command or a timer, from its arrival until the log has a run record of it that is not outdated. */
 interface Job extends Attempts {
   readonly entrant: Entrant;
   /** Null for a timer. */
@@ -94,7 +94,7 @@ interface Job extends Attempts {
   /** One for each call. */
   readonly guesses: readonly Guess[];
   readonly callbacks: Done<Reply>[];
-  /** How often it has come back as stale, or behind a timer that was stopped. */
+  /** How often it has come back as outdated, or behind a timer that was stopped. */
   runs: number;
   /**
    * Whether the log has lacked space for its command without a run. Only a run record shows that a call frees space.
@@ -481,7 +481,8 @@ export class GroupRuns {
   }
 
   /**
-   * A follower refuses it. A log without `leaderRunsCode` runs it. Any other answers what needs no run record, or finds it stale.
+   * A follower refuses it. A log without `leaderRunsCode` runs it. Any other answers what needs no run record, or finds it
+   * outdated.
    */
   #submitAsItIs(job: Job): void {
     if (job.submission === null) return this.#end(job, null);
@@ -505,7 +506,7 @@ export class GroupRuns {
     }
   }
 
-  /** The guesses stay even if the command is stale, because it has not used them. */
+  /** The guesses stay even if the command is outdated, because it has not used them. */
   #sendUnrun(job: Job, hasStoredResult: boolean): void {
     const done: Done<Reply> = (error, reply) => {
       for (const guess of job.guesses) guess.unrun--;
@@ -522,16 +523,16 @@ export class GroupRuns {
   }
 
   #settle(job: Job, hasChanged: boolean, error: QuorateError | null, reply: Reply): void {
-    const isStale = error?.code === "TOO_STALE";
-    this.#close(job.guesses, isStale || (error !== null && hasChanged));
+    const isOutdated = error?.code === "TOO_STALE";
+    this.#close(job.guesses, isOutdated || (error !== null && hasChanged));
     this.#endOrRunAgain(job, error, reply);
   }
 
   #endOrRunAgain(job: Job, error: QuorateError | null, reply: Reply): void {
-    const isStale = error?.code === "TOO_STALE";
+    const isOutdated = error?.code === "TOO_STALE";
     if (error?.code === "SESSION_ENDED") this.#skipRuns(job.submission!.request.session);
-    if (!isStale) return this.#end(job, error, reply);
-    this.#context.clock.reached?.("outcome-stale");
+    if (!isOutdated) return this.#end(job, error, reply);
+    this.#context.clock.reached?.("run-record-outdated");
     this.#runAgain(job);
   }
 
@@ -651,7 +652,7 @@ export class GroupRuns {
       this.#bytes -= submission.command.length;
     } else if (this.#timerJobs.get(job.calls[0]!.key) === job) this.#timerJobs.delete(job.calls[0]!.key);
     for (const guess of job.guesses) this.#context.guesses.release(guess);
-    // The log may have a second copy of a run record that it has found stale once (rule 24).
+    // The log may have a second copy of a run record that it has found outdated once (rule 24).
     const isUncertain = error !== null && job.runs > 0 && error.detail["revision"] === undefined;
     for (const done of job.callbacks) done(isUncertain ? unsettled(error, "unknown") : error, reply!);
   }

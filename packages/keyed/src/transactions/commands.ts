@@ -97,7 +97,7 @@ export type AbortCause =
   | "moved"
   /** A read no longer holds. */
   | "changed"
-  /** The leader must run the methods of deployed rooms again. No driver sees this. */
+  /** A run record is outdated, so the leader must run the methods again. No driver sees this word, but logs store it. */
   | "stale"
   /** A participant has asked for the outcome before `decide`. */
   | "late"

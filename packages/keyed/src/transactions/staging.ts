@@ -203,7 +203,7 @@ export class Staging {
     switch (verdict.kind) {
       case "skipped":
         throw new SkippedPart();
-      case "stale":
+      case "outdated":
         return { cause: "stale", part, reason: "" };
       case "notReady":
         return { cause: "NOT_ACTIVE", part, reason: verdict.reason };

@@ -104,7 +104,7 @@ export function notReadyError(lack: string, detail: Detail = {}): QuorateError {
 }
 
 /** What a command throws if the leader has made it for another state. The log stores no result for it (deploy rule 14). */
-export const STALE: Error = /* @__PURE__ */ new Error("the room has changed while its method ran");
+export const OUTDATED: Error = /* @__PURE__ */ new Error("the room has changed while its method ran");
 
 /** The text of the `OVERLOADED` refusal of a reserved key. Clients retry this code. */
 export const RESERVED_WORDS: string = REASONS["key-reserved"].words;

@@ -86,7 +86,7 @@ function settle(step: Step, active: ActiveMachine, request: RequestId, verdict: 
       return step.settleSkipped(call, request);
     case "skippedByOperator":
       return step.settleSkipped(call, request, null);
-    case "stale":
+    case "outdated":
       return step.refused("TOO_STALE");
     case "reserved":
       return step.refused("OVERLOADED", RESERVED_WORDS);

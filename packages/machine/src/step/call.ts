@@ -11,7 +11,7 @@
 import { encodeWithin, ignoreRejection, type RequestId } from "@quorate/base";
 import { CallFailure } from "../contract/machine-calls.ts";
 import { refusalTextOf } from "../contract/refusal-text.ts";
-import { findPassingRefusal, findRefusal, findUnreadiness, KEY_RESERVED, STALE } from "../contract/refuse.ts";
+import { findPassingRefusal, findRefusal, findUnreadiness, KEY_RESERVED, OUTDATED } from "../contract/refuse.ts";
 import type { Shape } from "../contract/shape.ts";
 import type { Draft } from "../contract/shardable.ts";
 import type { ActiveMachine } from "./active-machines.ts";
@@ -20,7 +20,7 @@ import type { Step } from "./step.ts";
 
 /** Why a command has no result. A success is just its bytes, so that the usual case allocates nothing. */
 export type Verdict =
-  | { readonly kind: "skipped" | "skippedByOperator" | "stale" | "reserved" }
+  | { readonly kind: "skipped" | "skippedByOperator" | "outdated" | "reserved" }
   | { readonly kind: "refused" | "refusedForNow" | "notReady"; readonly reason: string }
   | { readonly kind: "fault"; readonly error: unknown }
   /** After these two, the machine or the draft has the change. */
@@ -69,7 +69,7 @@ export function callMachine(
 }
 
 function judgeCommand(step: Step, error: unknown): Verdict {
-  if (error === STALE) return { kind: "stale" };
+  if (error === OUTDATED) return { kind: "outdated" };
   if (error === KEY_RESERVED) return { kind: "reserved" };
   if (!step.machines.rules.machinesMayRefuse) return { kind: "fault", error };
   const reason = findPassingRefusal(error);
@@ -82,7 +82,7 @@ function judgeCommand(step: Step, error: unknown): Verdict {
  * version, a shortage goes before all else, and `notReady` goes before a refusal.
  */
 export function judgePart(step: Step, error: unknown): Verdict {
-  if (error === STALE) return { kind: "stale" };
+  if (error === OUTDATED) return { kind: "outdated" };
   step.calls.refuseResourceFailure(error);
   return asUnreadiness(error) ?? asRefusal(step, error, judgePart) ?? { kind: "fault", error };
 }

@@ -46,7 +46,7 @@ const IS_FINAL: Readonly<Record<Verdict["kind"], boolean>> = {
   unencodable: true,
   refusedForNow: false,
   notReady: false,
-  stale: false,
+  outdated: false,
   reserved: false,
   skipped: false,
   skippedByOperator: false,

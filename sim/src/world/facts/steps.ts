@@ -26,7 +26,7 @@ export const STEPS: readonly Step[] = Object.values(STEPS_BY_PROTOCOL).flat();
 /** The further rare branches that production code names, and that the scenarios must reach. */
 export const RARE_MOMENTS: readonly string[] = [
   ...["attempt-blocked", "attempt-moved", "attempt-silent", "attempt-late", "attempt-recovered"],
-  ...["move-pieces-shrunk", "move-outcome-unknown", "outcome-stale", "apply-postponed"],
+  ...["move-pieces-shrunk", "move-outcome-unknown", "run-record-outdated", "apply-postponed"],
   ...["claim-deferred", "grant-in-reply"],
   ...["rows-lost", "states-rebuilt", "snapshot-unreadable", "diverged", "fell-back", "watches-ended-without-leader"],
 ];

@@ -96,7 +96,7 @@ export const deployBugs: readonly Mutant[] = [
     "deploy !== inForce.deploy",
     "deploy > inForce.deploy",
   ]),
-  bug("234", "deploys", ["K10", "X1"], "The session stores a stale run record as the result of its request.", [
+  bug("234", "deploys", ["K10", "X1"], "The session stores an outdated run record as the result of its request.", [
     "machine/src/step/requests.ts",
     ' && settlement.error !== "TOO_STALE"',
     "",
