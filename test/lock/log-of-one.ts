@@ -65,7 +65,7 @@ export class LogOfOne {
     return codecs.result.decode(codecs.result.encode(result));
   }
 
-  /** Submits a claim for these locks. */
+  /** Submits a lock request for these locks. */
   acquire(
     session: number,
     claim: number,
@@ -84,7 +84,7 @@ export class LogOfOne {
     });
   }
 
-  /** State and token of a claim as text, such as `held 106`. */
+  /** State and token of a lock request as text, such as `held 106`. */
   status(session: number, claim: number): string {
     const answer = this.query({ kind: "claim", session, claim });
     if (answer.kind !== "claim") throw new Error(answer.kind);

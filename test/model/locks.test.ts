@@ -11,7 +11,7 @@ import { testModel } from "./harness/test-model.ts";
 import { Acquisition } from "./locks/acquisition.ts";
 import { LeaseRequest, Leases } from "./locks/leases.ts";
 import {
-  type Claims,
+  type LockRequests,
   describe,
   findBySecret,
   type Foreign,
@@ -29,15 +29,15 @@ import { Waiting } from "./locks/waiting.ts";
 
 /** The cluster's own locks have another prefix. */
 const NAMES = ["l/a", "l/a/1", "l/b"];
-/** Only claims for several locks have these. They sort differently by code units and by locale. */
+/** Only lock requests for several locks have these. They sort differently by code units and by locale. */
 const MORE_NAMES = ["l/0", "l/c", "l/B", "l/".padEnd(256, "z")];
 
 /** Each is drawn on its own, so most programs have a few of them. */
 const LIMITS = {
   "locks.locksMax": [3, 5],
   "locks.waitersMax": [1, 2],
-  "locks.claimsPerSessionMax": [3],
-  "locks.claimsMax": [5],
+  "locks.requestsPerSessionMax": [3],
+  "locks.requestsMax": [5],
   "locks.leasesMax": [3],
   "locks.confirmedMax": [1, 1, 2],
   "locks.auditMax": [1, 2],
@@ -84,7 +84,7 @@ const tangled = fc.tuple(
   fc.record({ ...waiting, timeoutMs: fc.constantFrom(0, 0, 0, 30), abortsAt: fc.constant(undefined) }),
   fc.oneof(fc.constant({ shared: true }), fc.constant({ shared: true }), mode),
 );
-/** Holds are so short that a reply can report the grant. Only a claim with a second to wait is patient. */
+/** Holds are so short that a reply can report the grant. Only a lock request with a second to wait is patient. */
 const passing = fc
   .tuple(
     fc.record({
@@ -201,8 +201,8 @@ class LocksModel {
   readonly run: Run;
   readonly patience: Patience;
   readonly limits: Limits;
-  readonly states: { revision: number; atMs: number; claims: Claims; audit: unknown[] }[] = [
-    { revision: 0, atMs: 0, claims: [], audit: [] },
+  readonly states: { revision: number; atMs: number; lockRequests: LockRequests; audit: unknown[] }[] = [
+    { revision: 0, atMs: 0, lockRequests: [], audit: [] },
   ];
   readonly #locks: PlainLocks;
   readonly #tap: Tap;
@@ -285,20 +285,22 @@ class LocksModel {
   #step(step, change: () => void): void {
     change();
     this.#locks.grant(step);
-    const { claims, audit } = this.#locks;
-    const before = this.states.at(-1)!.claims;
-    if (claims === before) return;
-    this.states.push({ revision: step.revision, atMs: this.run.world.nowMs, claims, audit: [...audit] });
+    const { lockRequests, audit } = this.#locks;
+    const before = this.states.at(-1)!.lockRequests;
+    if (lockRequests === before) return;
+    this.states.push({ revision: step.revision, atMs: this.run.world.nowMs, lockRequests, audit: [...audit] });
     for (const requests of this.#requests.values())
       for (const [index, each] of requests.entries())
         each.follow(
-          claims,
-          claims.findLast(({ session, claim }) => session === each.session && claim === index + 1),
+          lockRequests,
+          lockRequests.findLast(({ session, claim }) => session === each.session && claim === index + 1),
         );
-    for (const { session, claim, endsAtMs, names, token } of claims.filter((each) => each.endsAtMs > step.logTimeMs)) {
+    for (const { session, claim, endsAtMs, names, token } of lockRequests.filter(
+      (each) => each.endsAtMs > step.logTimeMs,
+    )) {
       const isRunning = (each) => each.session === session && each.claim === claim && each.endsAtMs === endsAtMs;
       if (before.some(isRunning)) continue;
-      const [hasEnded, leftMs] = [() => !this.#locks.claims.some(isRunning), endsAtMs - step.logTimeMs];
+      const [hasEnded, leftMs] = [() => !this.#locks.lockRequests.some(isRunning), endsAtMs - step.logTimeMs];
       this.patience.expect(null, "a deadline, or the end of a delay or a revocation", hasEnded, leftMs);
       // A late write of the holder arrives in this time, whose end a replica may know only from a snapshot.
       this.run.spawn(this.#witness.sleep(0.8 * leftMs).then(() => this.#writeUnder(this.#witness, names[0]!, token)));
@@ -306,10 +308,10 @@ class LocksModel {
   }
 
   #advance(step): void {
-    for (const claim of this.#locks.claims.filter((each) => holds(each) && each.endsAtMs > 0)) {
-      if (claim.endsAtMs > step.logTimeMs) continue;
-      if (claim.isLease) this.#leases.noteExpiry(claim);
-      else if (claim.state === "held") this.run.hit("the log ends a lock at its holdMsMax");
+    for (const lockRequest of this.#locks.lockRequests.filter((each) => holds(each) && each.endsAtMs > 0)) {
+      if (lockRequest.endsAtMs > step.logTimeMs) continue;
+      if (lockRequest.isLease) this.#leases.noteExpiry(lockRequest);
+      else if (lockRequest.state === "held") this.run.hit("the log ends a lock at its holdMsMax");
     }
     this.#locks.advance(step);
   }
@@ -318,44 +320,48 @@ class LocksModel {
     if (command.kind === "extend") return this.#extendLease(command, step);
     if (command.kind === "release-lease") return this.#releaseLease(command.lease, step);
     if (command.kind === "confirm" || command.kind === "dequeue") {
-      for (const each of command.claims.map((claim) => this.#find(step.session, claim))) {
-        if (command.kind === "confirm" && each?.claim?.state === "held") this.noteConfirmation(each);
-        if (command.kind !== "dequeue" || each?.claim?.state !== "queued") continue;
-        assert.ok(each.isPastHalfTime, "a claim leaves its queue early");
+      for (const each of command.claims.map((number) => this.#find(step.session, number))) {
+        if (command.kind === "confirm" && each?.lockRequest?.state === "held") this.noteConfirmation(each);
+        if (command.kind !== "dequeue" || each?.lockRequest?.state !== "queued") continue;
+        assert.ok(each.isPastHalfTime, "a lock request leaves its queue early");
         this.run.hit("a waiter leaves its queue before its deadline");
         each.wasWithdrawn = true;
-        this.#locks.withdraw(each.claim, step);
+        this.#locks.withdraw(each.lockRequest, step);
       }
       return;
     }
     if (command.kind === "force") return this.#force(command.reason, step);
     const own = this.#find(step.session, command.claim);
-    if (own?.claim === undefined || own.claim.state === "lost") {
-      if (command.kind === "acquire" && command.wants[0]!.lock.startsWith("l/")) this.#addClaim(command, step, foreign);
+    if (own?.lockRequest === undefined || own.lockRequest.state === "lost") {
+      if (command.kind === "acquire" && command.wants[0]!.lock.startsWith("l/"))
+        this.#addRequest(command, step, foreign);
     } else if (command.kind === "acquire" || command.kind === "collect") {
       // A client repeats `acquire` if its session has changed meanwhile.
-      if (own.claim.state !== "held") return;
+      if (own.lockRequest.state !== "held") return;
       this.noteConfirmation(own);
-      this.#locks.collect(own.claim, step);
+      this.#locks.collect(own.lockRequest, step);
       if (own instanceof LeaseRequest) this.run.hit("a waiter collects its lease");
       this.#noteLease(own, step);
     } else if (command.kind === "proclaim") {
-      if (!holds(own.claim)) return;
+      if (!holds(own.lockRequest)) return;
       this.#proclaimed.add(textOf(command.value));
-      this.#locks.change(own.claim, { value: textOf(command.value), valueRevision: step.revision });
+      this.#locks.change(own.lockRequest, { value: textOf(command.value), valueRevision: step.revision });
     } else {
-      assert.ok(own.hasTimedOut || own.withdrawsAtMs <= this.run.world.nowMs + 0.001, "a claim is withdrawn early");
+      assert.ok(
+        own.hasTimedOut || own.withdrawsAtMs <= this.run.world.nowMs + 0.001,
+        "a lock request is withdrawn early",
+      );
       own.wasWithdrawn = true;
-      this.#locks.withdraw(own.claim, step);
+      this.#locks.withdraw(own.lockRequest, step);
     }
   }
 
-  #addClaim({ claim, value, deadline }, step, foreign: Foreign): void {
+  #addRequest({ claim, value, deadline }, step, foreign: Foreign): void {
     const owner = /^client \d+/u.exec(textOf(value))?.[0];
     const asked = this.#all.find(({ caller }) => caller.client.owner === owner)?.caller;
-    const made = this.#requests.get(asked!)?.[claim - 1] ?? assert.fail("a claim has a foreign value");
+    const made = this.#requests.get(asked!)?.[claim - 1] ?? assert.fail("a lock request has a foreign value");
     const wish = { ...made.wish, deadline: made.deadlineOf(deadline ?? {}) };
-    const first = findBySecret(this.#locks.claims, wish.deadline?.secret);
+    const first = findBySecret(this.#locks.lockRequests, wish.deadline?.secret);
     made.session = step.session;
     made.outcome = this.#locks.acquire(wish, step.session, claim, made.mayWait, step, foreign);
     if (made.outcome !== "made") return;
@@ -365,27 +371,28 @@ class LocksModel {
 
   /** The log answers the request with its lease, if it has one. */
   #noteLease(request: Acquisition | LeaseRequest, step): void {
-    const claim = findBySecret(this.#locks.claims, request.secret);
-    if (!claim?.isLease || claim.state !== "held") return;
+    const lockRequest = findBySecret(this.#locks.lockRequests, request.secret);
+    if (!lockRequest?.isLease || lockRequest.state !== "held") return;
     request.wasServed = true;
-    this.#leases.notePromise(claim, step);
+    this.#leases.notePromise(lockRequest, step);
   }
 
   #extendLease({ lease: key, ttlMs }, step): void {
-    const claim = this.#locks.findByKey(key);
-    const result = !claim?.isLease ? "lease-ended" : claim.state === "held" ? "held" : "lock-revoked";
+    const lockRequest = this.#locks.findByKey(key);
+    const result = !lockRequest?.isLease ? "lease-ended" : lockRequest.state === "held" ? "held" : "lock-revoked";
     this.#leases.noteAnswer({ key, ttlMs }, result);
     if (result !== "held") return;
-    this.#locks.collect(claim!, step, ttlMs || undefined);
+    this.#locks.collect(lockRequest!, step, ttlMs || undefined);
     this.#leases.notePromise(this.#locks.findByKey(key)!, step);
   }
 
   #releaseLease(key, step): void {
-    const claim = this.#locks.findByKey(key);
-    this.#leases.noteAnswer({ key }, claim !== undefined);
-    if (claim !== undefined) this.#locks.withdraw(claim, step);
-    else if (findBySecret(this.#locks.claims, key.secret)) this.run.hit("an old or wrong id has the secret of a claim");
-    if (key.sequence !== 0 || claim === undefined) return;
+    const lockRequest = this.#locks.findByKey(key);
+    this.#leases.noteAnswer({ key }, lockRequest !== undefined);
+    if (lockRequest !== undefined) this.#locks.withdraw(lockRequest, step);
+    else if (findBySecret(this.#locks.lockRequests, key.secret))
+      this.run.hit("an old or wrong id has the secret of a lock request");
+    if (key.sequence !== 0 || lockRequest === undefined) return;
     const request = this.#all.find(({ secret }) => secret === key.secret)!;
     assert.ok(!request.isRepeatable && request.lease === null, `${request.what} releases a lease that may be in use`);
   }
@@ -410,7 +417,7 @@ class LocksModel {
   #endSession(session: number, step): void {
     const caller = this.#all.find((each) => each.session === session)?.caller;
     assert.ok(caller === undefined || this.isExcused(caller), "a session ends without a reason");
-    if (this.#locks.claims.some((claim) => claim.session === session && holds(claim)))
+    if (this.#locks.lockRequests.some((lockRequest) => lockRequest.session === session && holds(lockRequest)))
       this.run.hit("a session ends while it holds a lock");
     this.#endRevisions.set(session, step.revision);
     this.#locks.endSession(session, step);
@@ -459,24 +466,29 @@ class LocksModel {
     return this.#begin(caller, "acquire", [name], { timeoutMs: 0, valueLength: 0, ...options }, true);
   }
 
-  /** The log grants a claim in the caller's next session, and gives the lock to another before the caller hears of it. */
+  /**
+   * The log grants a lock request in the caller's next session, and gives the lock to another before the caller hears of
+   * it.
+   */
   async forceUnseenGrant(caller: Caller): Promise<void> {
     const { world } = this.run;
     await caller.client.client.session();
     const cut = this.cutOff(caller, "requests", 0, SESSION_TTL_MS + 300);
     const unseen = this.#acquirePlainly(caller, "l/a", { holdMs: 0 });
     await cut;
-    await world.until(() => holds(unseen.claim));
+    await world.until(() => holds(unseen.lockRequest));
     caller.client.process.stop();
     const rival = this.#acquirePlainly(this.#witness, "l/a", { holdMs: 4_000 });
     await this.forceRelease(this.#witness, "l/a", { now: true });
-    await world.until(() => holds(rival.claim));
+    await world.until(() => holds(rival.lockRequest));
     caller.client.process.resume();
-    await world.until(() => unseen.claim?.state === "queued");
+    await world.until(() => unseen.lockRequest?.state === "queued");
     await world.until(() => unseen.held !== null);
   }
 
-  /** Both claims reach the log in the caller's next session, so the second must blame that session as its own. */
+  /**
+   * Both lock requests reach the log in the caller's next session, so the second must blame that session as its own.
+   */
   async blameNextSession(caller: Caller): Promise<void> {
     await caller.client.client.session();
     const cut = this.cutOff(caller, "requests", 0, SESSION_TTL_MS + 300);
@@ -499,10 +511,13 @@ class LocksModel {
     await world.until(() => acquisition.isOver);
   }
 
-  /** Claims for overlapping locks queue up behind one holder. A grant or a withdrawal in one queue then moves another. */
-  async tangle(caller: Caller, claims): Promise<void> {
+  /**
+   * Lock requests for overlapping locks queue up behind one holder. A grant or a withdrawal in one queue then moves
+   * another.
+   */
+  async tangle(caller: Caller, lockRequests): Promise<void> {
     await this.#start(caller, "acquire", [TANGLED_NAMES[0]!], { holdMs: 60, timeoutMs: 0, valueLength: 0 }, true);
-    for (const [names, options, mode] of claims)
+    for (const [names, options, mode] of lockRequests)
       await this.#start(caller, "acquire", names, { ...options, ...mode }, true);
   }
 
@@ -559,7 +574,10 @@ class LocksModel {
       if (reason !== undefined && reason.code !== "LOCK_LOST") throw reason;
       assert.equal(this.#proclaimed.has(value), reason === undefined);
       assert.ok(
-        reason === undefined || !holds(leader.claim) || leader.withdrawsAtMs < Infinity || this.hasOddClock(caller),
+        reason === undefined ||
+          !holds(leader.lockRequest) ||
+          leader.withdrawsAtMs < Infinity ||
+          this.hasOddClock(caller),
         reason,
       );
     });
@@ -592,7 +610,7 @@ class LocksModel {
 
   describe(caller: Caller, name: string, options) {
     const read = () => this.lockOf(caller).describe(name, options).then(withoutTime);
-    return this.#read(options, read, ({ claims }) => describe(claims, name, this.limits));
+    return this.#read(options, read, ({ lockRequests }) => describe(lockRequests, name, this.limits));
   }
 
   list(caller: Caller, prefix: string, page, options) {
@@ -600,13 +618,13 @@ class LocksModel {
       const { locks, more } = await this.lockOf(caller).list({ prefix, ...page, ...options });
       return { locks: locks.map(withoutTime), more };
     };
-    return this.#read(options, read, ({ claims }) => list(claims, { prefix, ...page }, this.limits));
+    return this.#read(options, read, ({ lockRequests }) => list(lockRequests, { prefix, ...page }, this.limits));
   }
 
   validate(caller: Caller, back: number, otherName: string | null, options) {
     const { name, token } = this.#grantAt(back, otherName);
     const read = () => this.lockOf(caller).validate(name, token, options);
-    return this.#read(options, read, ({ claims }) => isHeldUnder(claims, name, token));
+    return this.#read(options, read, ({ lockRequests }) => isHeldUnder(lockRequests, name, token));
   }
 
   audit(caller: Caller, options) {
@@ -619,7 +637,7 @@ class LocksModel {
 
   leader(caller: Caller, name: string, options) {
     const read = () => this.electionOf(caller, name).leader(options);
-    return this.#read(options, read, ({ claims }) => leaderOf(claims, name));
+    return this.#read(options, read, ({ lockRequests }) => leaderOf(lockRequests, name));
   }
 
   /** One of the states during the call must explain its answer. */
@@ -635,7 +653,7 @@ class LocksModel {
   /** An observer may miss leaders, but never repeats one, goes back, or stays behind. */
   observe(caller: Caller, name: string, readerMs: number): void {
     const { signal } = this.#closing;
-    const isAt = (leader, state) => isDeepStrictEqual(leader, leaderOf(state.claims, name));
+    const isAt = (leader, state) => isDeepStrictEqual(leader, leaderOf(state.lockRequests, name));
     let [position, last] = [0, undefined];
     const isStopped = () => signal.aborted || caller.isClosed;
     const read = async () => {
@@ -667,8 +685,8 @@ class LocksModel {
   }
 
   #writeUnder(caller: Caller, name: string, token: number): Promise<void> {
-    const claimsAt = (revision: number) => this.states.findLast((state) => state.revision <= revision)!.claims;
-    return this.#writeIf(caller, compare.lockHeld(name, token), (at) => isHeldUnder(claimsAt(at), name, token));
+    const requestsAt = (revision: number) => this.states.findLast((state) => state.revision <= revision)!.lockRequests;
+    return this.#writeIf(caller, compare.lockHeld(name, token), (at) => isHeldUnder(requestsAt(at), name, token));
   }
 
   async writeIfAlive(caller: Caller, back: number): Promise<void> {
@@ -822,7 +840,9 @@ class LocksModel {
     });
   }
 
-  /** Each id has the secret of a living claim, or all but the secret. The last one is that of an earlier claim. */
+  /**
+   * Each id has the secret of a living lock request, or all but the secret. The last one is that of an earlier request.
+   */
   async useWrongIds(caller: Caller, names: string[], extendsLease: boolean): Promise<void> {
     const options = { ttlMs: 900, timeoutMs: 200, isRepeatable: true };
     const use = extendsLease ? "extend" : "release";
@@ -891,7 +911,10 @@ class LocksModel {
     await caller.client.close();
     const isCalm = wasCalm && !this.patience.wasTroubled(caller.client, sinceMs);
     for (const each of this.#requests.get(caller) ?? []) {
-      assert.ok(!isCalm || each.claim === undefined || each.claim.state === "lost", "a claim outlives its client");
+      assert.ok(
+        !isCalm || each.lockRequest === undefined || each.lockRequest.state === "lost",
+        "a lock request outlives its client",
+      );
       this.patience.expect(caller.client, "a closed client ends its waits", () => each.isAnswered);
     }
     await caller.shield(async () => {
@@ -904,10 +927,10 @@ class LocksModel {
     const caller = this.run.callers[0]!;
     const isRevoked = ({ state }) => state === "revoked";
     const longestMs = Math.max(SESSION_TTL_MS, ...LEASE_TTLS_MS);
-    await this.patience.until("revocations end", () => !this.#locks.claims.some(isRevoked), longestMs);
+    await this.patience.until("revocations end", () => !this.#locks.lockRequests.some(isRevoked), longestMs);
     await this.patience.end();
     for (const each of this.#all.filter(({ isOver }) => !isOver)) each.giveUp();
-    await this.patience.until("all locks are free", () => this.#locks.claims.length === 0, longestMs + 1_000);
+    await this.patience.until("all locks are free", () => this.#locks.lockRequests.length === 0, longestMs + 1_000);
     await this.patience.end();
     await this.list(caller, "l/", {}, {});
     await this.audit(caller, {});
@@ -930,7 +953,9 @@ class LocksModel {
 
   /** Returns a recent grant, or its token with another name. */
   #grantAt(back: number, name: string | null): { name: string; token: number } {
-    const grants = new Map(this.states.flatMap(({ claims }) => claims.filter(holds).map((each) => [each.token, each])));
+    const grants = new Map(
+      this.states.flatMap(({ lockRequests }) => lockRequests.filter(holds).map((each) => [each.token, each])),
+    );
     const grant = [...grants.values()].at(-1 - back);
     return { name: name ?? grant?.names.at(-1) ?? NAMES[0]!, token: grant?.token ?? 1 };
   }
@@ -944,7 +969,7 @@ class LocksModel {
   }
 }
 
-testModel("locks and elections agree with a list of claims", {
+testModel("locks and elections agree with a list of lock requests", {
   runs: 1,
   small: { runs: 40, quickRuns: 6 },
   commands: COMMANDS,
@@ -957,14 +982,14 @@ testModel("locks and elections agree with a list of claims", {
     "a frozen holder loses its lock",
     "a lock in jeopardy is held again",
     "a session ends while it holds a lock",
-    "a claim is refused at a limit",
+    "a lock request is refused at a limit",
     "a late acquisition names the holder",
     "a lock is in doubt",
     "a holder exceeds its time",
     "a client closes while several functions run",
     "a waiter leaves its queue before its deadline",
     "clients compete for a lock that cannot serve them all",
-    "a claim is deferred",
+    "a lock request is deferred",
     "a reply reports a later grant",
     "the log ends a lock at its holdMsMax",
     "a lease expires",
@@ -972,12 +997,12 @@ testModel("locks and elections agree with a list of claims", {
     "a waiter collects its lease",
     "a repetition gets the lease of another",
     "a repetition gets the place of another",
-    "an old or wrong id has the secret of a claim",
+    "an old or wrong id has the secret of a lock request",
     "the outcome of a request for a lease is unknown",
   ],
   examples: {
     "clients compete for a hot lock": { commands: [["compete", "l/a", 3]] },
-    "a lock passes on quickly, also to claims that are not patient": {
+    "a lock passes on quickly, also to lock requests that are not patient": {
       commands: [["passOn", [0, 0, 900, 0, 0].map((timeoutMs) => ({ timeoutMs, holdMs: 2 })), 1]],
     },
     "a waiter's first reply is slow": { commands: [["waitAfterStall", "l/a", true]] },

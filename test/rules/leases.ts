@@ -27,15 +27,15 @@ export const LEASES: readonly Removal[] = [
     patches: [
       {
         file: "packages/lock/src/machine/deadline.ts",
-        anchor: "return isForLocks ? claim : null;",
-        replacement: "return isForLocks || locks.length > 0 ? claim : null;",
+        anchor: "return isForLocks ? request : null;",
+        replacement: "return isForLocks || locks.length > 0 ? request : null;",
       },
     ],
     test: MODEL,
   },
   {
     guarantee: ONE_LEASE,
-    without: "a repetition makes a second claim (lock rule 10)",
+    without: "a repetition makes a second lock request (lock rule 10)",
     patches: [
       {
         file: MACHINE,

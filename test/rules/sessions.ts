@@ -271,7 +271,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "an event of another cluster grants a lock",
     patches: [
       {
-        file: "packages/lock/src/client/claim-request.ts",
+        file: "packages/lock/src/client/request-steps.ts",
         anchor: "startCount === 1 &&",
         replacement: "startCount >= 1 &&",
       },

@@ -34,7 +34,7 @@ import { MachineErrors } from "./machine-errors.ts";
 import { hasLeft, memberIncarnation, mustReach } from "./must-reach.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
 import { Bugs } from "./runtime/bugs.ts";
-import { patientClaims } from "./patient-claims.ts";
+import { patientLockRequests } from "./patient-lock-requests.ts";
 import { presentWatches } from "./present-watches.ts";
 import { createNodeContext, type NodeContext, type NodePart } from "./runtime/node-context.ts";
 import { lastRaiseTopics } from "./runtime/last-raise.ts";
@@ -130,7 +130,7 @@ export class AssembledNode {
     // sampled for its load, and wait for the date, like any other command. Methods run once the date is set, and a
     // `resolve` shares the slot of their outcomes. The parts after that take no requests for replicas.
     this.#parts = [
-      patientClaims(clock),
+      patientLockRequests(clock),
       this.transactions,
       this.ranges,
       this.effects,

@@ -9,7 +9,7 @@
  */
 import type { Clock, QuorateError } from "@quorate/base";
 import { KEYSPACE_MACHINE, KV_NAME } from "@quorate/kv";
-import { isClaimWatch, LOCK_MACHINE } from "@quorate/lock";
+import { isLockRequestWatch, LOCK_MACHINE } from "@quorate/lock";
 import type { Replica } from "@quorate/log";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import type { NodePart } from "./runtime/node-context.ts";
@@ -41,9 +41,14 @@ export function presentWatches(clock: Clock): NodePart {
   };
 }
 
-/** A watch of keys reports the changes after a revision that it names, and that of a claim follows the claim's own reply. */
+/**
+ * A watch of keys reports the changes after a revision that it names, and that of a lock request follows the request's own
+ * reply.
+ */
 function continuesEarlierReply(machine: string, request: Uint8Array): boolean {
-  return machine === KV_NAME || machine === KEYSPACE_MACHINE || (machine === LOCK_MACHINE && isClaimWatch(request));
+  return (
+    machine === KV_NAME || machine === KEYSPACE_MACHINE || (machine === LOCK_MACHINE && isLockRequestWatch(request))
+  );
 }
 
 /** Waits until a replica has all acknowledged writes, with at most one read at a time. */

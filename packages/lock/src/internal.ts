@@ -15,7 +15,7 @@ export type {
 } from "./client/lock-client.ts";
 export { LEASE_RULES } from "./client/arguments.ts";
 export { decodeLeaseId, encodeLeaseId } from "./client/lease-id.ts";
-export type { ClaimState, LockMode, Want } from "./machine/claim.ts";
+export type { ClaimState, LockMode, Want } from "./machine/lock-request.ts";
 export type { ForcedClaim, LockCommand, LockRefusal, LockResult } from "./machine/command.ts";
 export type { Leader } from "./machine/election.ts";
 export { LOCK_MACHINE, lockMachine, type LockShape } from "./machine/machine.ts";
@@ -28,12 +28,12 @@ export type {
   LockQuery,
   LockWatch,
 } from "./machine/query.ts";
-export { isClaimWatch } from "./machine/query.ts";
+export { isLockRequestWatch } from "./machine/query.ts";
 export type { ClaimStatus } from "./machine/status.ts";
 export { interruptHolder, JEOPARDY_FRACTION } from "./client/held-lock.ts";
 export { isCountedLock, LOCK_WAIT_BOUNDS_MS, LockCounts } from "./machine/counts.ts";
 export { countingLockMachine, countLocksOf } from "./machine/machine.ts";
-export { LEASE_CLAIM } from "./machine/claim.ts";
+export { LEASE_REQUEST_NUMBER } from "./machine/lock-request.ts";
 export {
   DELAY_MS_MAX,
   DESCRIBED_VALUE_BYTES_MAX,

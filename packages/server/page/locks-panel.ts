@@ -7,7 +7,7 @@ import type { ObservedCluster } from "./observed.ts";
 import { OwnLock } from "./own-lock.ts";
 import { type Extent, Reading } from "./reading.ts";
 
-/** The most locks, claims of one lock, and sessions that are listed, apart from those of this tab. */
+/** The most locks, lock requests of one lock, and sessions that are listed, apart from those of this tab. */
 const ROWS_MAX = 8;
 const VERB_BY_STATE = { held: "holds it", queued: "waits", revoked: "must release it", lost: "is gone" } as const;
 
@@ -66,20 +66,23 @@ export class LocksPanel {
 
   #showLocks(listing: Listing): void {
     const content = listing.locks.map(({ name, occupants, waiters, occupantCount, waiterCount }) => {
-      const claims = [...occupants, ...waiters]
-        .filter((claim, index) => index < ROWS_MAX || this.#isOwn(claim))
-        .map((claim) => ({
-          waits: claim.state === "queued",
-          owner: this.#nameOwner(claim),
-          verb: VERB_BY_STATE[claim.state],
-          facts: claim.state === "queued" ? describePlace(waiters.indexOf(claim)) : describeGrant(claim, listing),
+      const lockRequests = [...occupants, ...waiters]
+        .filter((lockRequest, index) => index < ROWS_MAX || this.#isOwn(lockRequest))
+        .map((lockRequest) => ({
+          waits: lockRequest.state === "queued",
+          owner: this.#nameOwner(lockRequest),
+          verb: VERB_BY_STATE[lockRequest.state],
+          facts:
+            lockRequest.state === "queued"
+              ? describePlace(waiters.indexOf(lockRequest))
+              : describeGrant(lockRequest, listing),
         }));
-      return { name, claims, more: occupantCount + waiterCount - claims.length };
+      return { name, lockRequests, more: occupantCount + waiterCount - lockRequests.length };
     });
     setChildren(byId("locks"), content, () => {
       if (content.length === 0) return [element("p", { class: "empty" }, "Nobody holds a lock.")];
-      return content.map(({ name, claims, more }) => {
-        const items = claims.map(({ waits, owner, verb, facts }) =>
+      return content.map(({ name, lockRequests, more }) => {
+        const items = lockRequests.map(({ waits, owner, verb, facts }) =>
           element(
             "li",
             waits ? { class: "waits" } : {},
@@ -93,15 +96,19 @@ export class LocksPanel {
     });
   }
 
-  /** The name of a client is known only from its claims on the listed locks. */
+  /** The name of a client is known only from its lock requests on the listed locks. */
   #showSessions({ locks, sessionEndsMs, logTimeMs }: Listing): void {
-    const claims = locks.flatMap(({ occupants, waiters }) => [...occupants, ...waiters]);
+    const lockRequests = locks.flatMap(({ occupants, waiters }) => [...occupants, ...waiters]);
     const content = [...sessionEndsMs]
       .slice(-ROWS_MAX)
       .reverse()
       .map(([id, endsMs]) => {
-        const claim = claims.find(({ session, value }) => session === id && value.length > 0);
-        return { id, owner: claim === undefined ? "" : this.#nameOwner(claim), left: showSeconds(endsMs - logTimeMs) };
+        const lockRequest = lockRequests.find(({ session, value }) => session === id && value.length > 0);
+        return {
+          id,
+          owner: lockRequest === undefined ? "" : this.#nameOwner(lockRequest),
+          left: showSeconds(endsMs - logTimeMs),
+        };
       });
     setChildren(byId("sessions"), content, () => {
       if (content.length === 0) return [element("li", { class: "empty" }, "No client has a session.")];
@@ -124,9 +131,10 @@ export class LocksPanel {
     return utf8.decode(value) === this.#quorate.owner;
   }
 
-  #nameOwner(claim: DescribedClaim): string {
-    const name = utf8.decode(claim.value) || (claim.isLease ? "an unnamed client" : `session ${claim.session}`);
-    return this.#isOwn(claim) ? `${name} (this tab)` : name;
+  #nameOwner(lockRequest: DescribedClaim): string {
+    const name =
+      utf8.decode(lockRequest.value) || (lockRequest.isLease ? "an unnamed client" : `session ${lockRequest.session}`);
+    return this.#isOwn(lockRequest) ? `${name} (this tab)` : name;
   }
 }
 
@@ -141,9 +149,9 @@ function describePlace(index: number): string {
   return index === 0 ? "next" : `place ${index + 1}`;
 }
 
-/** "Left" is the time until the claim would end if its client sent nothing from now on. */
-function describeGrant(claim: DescribedClaim, { sessionEndsMs, logTimeMs }: Listing): string {
-  const { session, sessionTtlMs, state, token, endsAtMs, isLease } = claim;
+/** "Left" is the time until the lock request would end if its client sent nothing from now on. */
+function describeGrant(lockRequest: DescribedClaim, { sessionEndsMs, logTimeMs }: Listing): string {
+  const { session, sessionTtlMs, state, token, endsAtMs, isLease } = lockRequest;
   const hasSession = !isLease && state !== "lost";
   const endsInMs = endsAtMs > 0 ? endsAtMs - logTimeMs : Infinity;
   const sessionLeftMs = (sessionEndsMs.get(session) ?? logTimeMs + sessionTtlMs) - logTimeMs;

@@ -341,7 +341,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     limits: ["200,000 lock requests"],
-    knobs: { "locks.claimsMax": 9 },
+    knobs: { "locks.requestsMax": 9 },
     offend: (scene) => hoard(scene, Array(6).fill("hoarded")),
     proof: [/claims hold locks or wait for them/u],
   },

@@ -22,7 +22,7 @@ function loseNextReply(caller, error) {
   };
 }
 
-test("a refusal by the log names its reason, and leaves no claim to cancel", async () => {
+test("a refusal by the log names its reason, and leaves no lock request to cancel", async () => {
   const { log, caller, locks } = setUp();
   log.liveSessions.delete(1);
   await assert.rejects(locks.acquire("a"), { code: "SESSION_ENDED", detail: { reason: "no-session", lock: "a" } });
@@ -39,7 +39,7 @@ test("a fresh grant waits until the client may rely on its session again", async
   (await acquired).assertHeld();
 });
 
-test("an acquisition gives up after three sessions have ended under it, and cancels its claim", async () => {
+test("an acquisition gives up after three sessions have ended under it, and cancels its lock request", async () => {
   const { log, caller, locks } = setUp();
   caller.session = async () => ({ ...caller.lease, id: 99 });
   await assert.rejects(locks.acquire("a"), { code: "SESSION_ENDED" });
@@ -47,7 +47,7 @@ test("an acquisition gives up after three sessions have ended under it, and canc
   assert.deepEqual([caller.commands, log.status(1, 1)], [["acquire", "acquire", "acquire", "cancel"], "none"]);
 });
 
-test("after an error that may have left a claim, the claim is cancelled; only an unknown outcome is settled first", async () => {
+test("after an error that may have left a lock request, the request is cancelled; only an unknown outcome is settled first", async () => {
   const request = { session: 1, number: 7 };
   for (const [error, settledNumbers] of [
     [new TypeError("a bug"), []],
@@ -94,7 +94,7 @@ test("a waiter sends nothing while it is queued or delayed, unless it has asked 
 });
 
 for (const state of ["queued", "delayed"])
-  test(`an outdated event neither grants nor ends a claim that is still ${state}`, async () => {
+  test(`an outdated event neither grants nor ends a lock request that is still ${state}`, async () => {
     const { log, caller, locks } = setUp();
     const watch = caller.watch.bind(caller);
     caller.watch = async function* (...values) {

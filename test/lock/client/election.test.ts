@@ -23,7 +23,7 @@ test("the name of an election has 1 to 256 characters", () => {
   for (const length of [0, 257]) assert.throws(() => named(length), { code: "BAD_OPTION", message: /name must be/u });
 });
 
-test("an observer learns that the leader's claim has left its session, and is a lease", async () => {
+test("an observer learns that the leader's lock request has left its session, and is a lease", async () => {
   const log = new LogOfOne();
   const clock = new TestClock();
   const caller = new TestCaller(log, clock, 1);

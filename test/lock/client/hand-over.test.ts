@@ -55,7 +55,7 @@ test("a long wait costs no write, because the lease counts from the last renewal
   assert.deepEqual(caller.commands, ["acquire"]);
 });
 
-test("a renewal after the grant does not prolong a revoked claim, but makes its holder ask", async () => {
+test("a renewal after the grant does not prolong a revoked lock request, but makes its holder ask", async () => {
   const { clock, caller, acquired, handOver, deliver, revoke } = await startWaiting();
   await handOver();
   revoke();

@@ -58,7 +58,7 @@ test("neither the wait for the lock nor a step of the wall clock counts towards 
   await first.release();
   const held = await waiting;
   clock.wallAheadMs += 2 * LIMITS.holdMsMax;
-  // The step could have been a pause of this virtual machine, in which the log has ended the claim.
+  // The step could have been a pause of this virtual machine, in which the log has ended the lock request.
   assert.throws(() => held.assertHeld(), { reason: "lock-not-confirmed" });
   await settled();
   assert.deepEqual([held.state, held.remainingMs()], ["held", LIMITS.holdMsMax]);

@@ -20,14 +20,14 @@ async function passRenewed(clock: TestClock, ms: number, ...callers: readonly Te
   }
 }
 
-test("two lock clients of one caller do not share a claim", async () => {
+test("two lock clients of one caller do not share a lock request", async () => {
   const { clock, first } = setUp();
   const held = await lock(first, clock).acquire("a");
   assert.equal(await lock(first, clock).tryAcquire("a"), null);
   await held.release();
 });
 
-test("an acquisition of which nobody knows whether it was applied is settled before its claim is taken back", async () => {
+test("an acquisition of which nobody knows whether it was applied is settled before its lock request is taken back", async () => {
   const { clock, second } = setUp();
   second.heldBack.add("acquire");
   const controller = new AbortController();
@@ -187,7 +187,7 @@ test("a number that no grant can have is no valid token, and the lowest one can 
   ]);
 });
 
-test("one claim may take all permits of the largest semaphore", async () => {
+test("one lock request may take all permits of the largest semaphore", async () => {
   const { clock, first } = setUp();
   (await lock(first, clock).acquire("s", { permits: { take: 1_000_000, of: 1_000_000 } })).assertHeld();
 });

@@ -47,34 +47,34 @@ class World {
     await rejected;
   }
 
-  /** The status of a claim in the only live session. */
-  claimStatus(claim: number): string {
+  /** The status of a lock request in the only live session. */
+  requestStatus(claim: number): string {
     assert.equal(this.cluster.liveSessions.size, 1);
     const [session] = this.cluster.liveSessions;
     return this.log.status(session!, claim);
   }
 }
 
-test("if the reply to an acquisition in a newer session is lost, its claim is cancelled, and no other one", async () => {
+test("if the reply to an acquisition in a newer session is lost, its lock request is cancelled, and no other one", async () => {
   const world = new World();
   const { clock, cluster } = world;
   const locks = lock(world.client, clock);
   world.stopsAfterAcquire = true;
   await world.failInNewerSession(() => locks.acquire("a", { timeoutMs: 5_000 }), { code: "DEADLINE" });
-  assert.match(world.claimStatus(1), /^held/);
+  assert.match(world.requestStatus(1), /^held/);
 
   world.stopsAfterAcquire = false;
   const next = locks.acquire("b", { timeoutMs: 0 });
   cluster.down.clear();
   await clock.pass(2_000);
-  assert.equal(world.claimStatus(1), "none");
+  assert.equal(world.requestStatus(1), "none");
   (await next).assertHeld();
-  assert.match(world.claimStatus(2), /^held/);
+  assert.match(world.requestStatus(2), /^held/);
   const [again] = await Promise.all([locks.tryAcquire("a"), clock.pass(10)]);
   again!.assertHeld();
 });
 
-test("if an acquisition is aborted after its first attempt, the claim of this attempt is cancelled", async () => {
+test("if an acquisition is aborted after its first attempt, the lock request of this attempt is cancelled", async () => {
   const world = new World();
   const { client, clock } = world;
   const controller = new AbortController();
@@ -89,5 +89,5 @@ test("if an acquisition is aborted after its first attempt, the claim of this at
   await world.failInNewerSession(() => lock(caller, clock).acquire("a", { signal: controller.signal }), {
     code: "ABORTED",
   });
-  assert.equal(world.claimStatus(1), "none");
+  assert.equal(world.requestStatus(1), "none");
 });

@@ -90,7 +90,7 @@ for (const { what, read, timeoutMs, reason } of [
   { what: "the wait is too short to look up the holder", read: hang, timeoutMs: 50, reason: "lock-busy" },
   { what: "the right is revoked during the wait", read: deny, timeoutMs: 2_000, reason: "lock-busy" },
 ])
-  test(`if ${what}, the reason is ${reason}, and the claim is withdrawn`, async () => {
+  test(`if ${what}, the reason is ${reason}, and the lock request is withdrawn`, async () => {
     const { log, caller, other, timeOut } = setUp();
     await other.acquire("a");
     caller.read = read;

@@ -4,7 +4,8 @@ import { LogOfOne, want } from "../log-of-one.ts";
 
 test("a description lists the first 16 holders and waiters, and counts all", () => {
   const log = new LogOfOne();
-  for (let claim = 1; claim <= 34; claim++) log.acquire(1, claim, [want("s", "permits", 1, 17)]);
+  for (let requestNumber = 1; requestNumber <= 34; requestNumber++)
+    log.acquire(1, requestNumber, [want("s", "permits", 1, 17)]);
   const { occupants, occupantCount, waiters, waiterCount } = log.query({ kind: "describe", lock: "s" }).lock;
   assert.deepEqual([occupants.length, occupantCount, waiters.length, waiterCount], [16, 17, 16, 17]);
   assert.deepEqual([occupants[0].claim, waiters[0].claim], [1, 18]);

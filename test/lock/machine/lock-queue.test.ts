@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogOfOne, want } from "../log-of-one.ts";
 
-test("a claim is delayed only by the lost holders that keep it out", () => {
+test("a lock request is delayed only by the lost holders that keep it out", () => {
   const log = new LogOfOne();
   log.acquire(1, 1, [want("a")], { delayMs: 300 });
   log.acquire(1, 2, [want("b", "shared")], { delayMs: 900 });

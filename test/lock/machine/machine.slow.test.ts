@@ -4,7 +4,7 @@ import { encodeCbor } from "@quorate/base";
 import { lockMachine } from "@quorate/lock";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
 
-test("a claim that is there already is told how it stands, and nothing is queued again", () => {
+test("a lock request that is there already is told how it stands, and nothing is queued again", () => {
   const log = new LogOfOne();
   const first = log.acquire(1, 1, [want("a")]);
   assert.deepEqual(log.acquire(1, 1, [want("a")]), first);
@@ -17,7 +17,7 @@ test("a claim that is there already is told how it stands, and nothing is queued
   });
 });
 
-test("a release frees nothing unless session, claim and token are those of the holder", () => {
+test("a release frees nothing unless session, lock request and token are those of the holder", () => {
   const log = new LogOfOne();
   log.acquire(1, 1, [want("a")]);
   for (const [session, claim, token] of [
@@ -101,13 +101,13 @@ test("a command beyond the limits does not decode", () => {
   assert.throws(() => command.decode(new Uint8Array([0x81, 0x18])), TypeError);
 });
 
-test("a claim needs a session that lives", () => {
+test("a lock request needs a session that lives", () => {
   const log = new LogOfOne();
   assert.deepEqual(log.acquire(9, 1, [want("a")]), { kind: "refused", reason: "no-session" });
   assert.deepEqual(log.acquire(0, 1, [want("a")]), { kind: "refused", reason: "no-session" });
 });
 
-test("all sessions together have at most 200,000 claims, and those that exist can still be confirmed", () => {
+test("all sessions together have at most 200,000 lock requests, and those that exist can still be confirmed", () => {
   const log = new LogOfOne();
   const command = {
     kind: "acquire",
@@ -133,7 +133,7 @@ test("all sessions together have at most 200,000 claims, and those that exist ca
   assert.equal(log.acquire(21, 2, [want("shared", "shared")]).kind, "claim");
 });
 
-test("an image holds waiting, held, revoked and lost claims, and stays as it was while steps go on", () => {
+test("an image holds waiting, held, revoked and lost lock requests, and stays as it was while steps go on", () => {
   const log = new LogOfOne();
   log.acquire(1, 1, [want("a"), want("s", "permits", 1, 2)], { delayMs: 500 });
   log.acquire(2, 1, [want("a")]);
@@ -170,14 +170,14 @@ test("an image that is cut is refused", () => {
 const force = (log, options = {}) =>
   log.apply(4, { kind: "force", lock: "a", token: 0, now: false, reason: "", ...options }).claims;
 
-test("dequeue removes only the waiting claims of its session, and lets those behind them pass", () => {
+test("dequeue removes only the waiting lock requests of its session, and lets those behind them pass", () => {
   const log = new LogOfOne();
-  for (const [session, claim, mode] of [
+  for (const [session, requestNumber, mode] of [
     [1, 1, "shared"],
     [1, 2, "exclusive"],
     [2, 2, "shared"],
   ] as const)
-    log.acquire(session, claim, [want("a", mode)]);
+    log.acquire(session, requestNumber, [want("a", mode)]);
   const { statuses } = log.apply(1, { kind: "dequeue", claims: [1, 2, 2, 3] });
   assert.deepEqual(
     statuses.map(({ state }) => state),
@@ -186,7 +186,7 @@ test("dequeue removes only the waiting claims of its session, and lets those beh
   assert.match(log.status(2, 2), /^held/);
 });
 
-test("a cancellation says what the claim was, and a finished claim leaves nothing in the image", () => {
+test("a cancellation says what the lock request was, and a finished request leaves nothing in the image", () => {
   const log = new LogOfOne();
   const empty = imageBytes(log.machine.image());
   for (const session of [1, 2]) log.acquire(session, 1, [want("a")]);
@@ -197,7 +197,7 @@ test("a cancellation says what the claim was, and a finished claim leaves nothin
   assert.deepEqual(imageBytes(log.machine.image()), empty);
 });
 
-test("the number of a claim cannot be reused for other locks, another mode or other permits", () => {
+test("the number of a lock request cannot be reused for other locks, another mode or other permits", () => {
   const log = new LogOfOne();
   const [first, second] = [want("a", "shared"), want("s", "permits", 1, 3)];
   log.acquire(1, 1, [first, second]);
@@ -212,7 +212,8 @@ test("the number of a claim cannot be reused for other locks, another mode or ot
 
 test("a forced release takes 100 holders at a time", () => {
   const log = new LogOfOne();
-  for (let claim = 1; claim <= 101; claim++) log.acquire(1, claim, [want("a", "shared")]);
+  for (let requestNumber = 1; requestNumber <= 101; requestNumber++)
+    log.acquire(1, requestNumber, [want("a", "shared")]);
   assert.deepEqual([force(log, { now: true }).length, force(log, { now: true }).length], [100, 1]);
 });
 
@@ -237,7 +238,7 @@ test("an image without its last audit entry is refused, and so is version 0", ()
   assert.throws(() => lockMachine.restore(log.context(), 0), /version 0/);
 });
 
-test("a session has at most 10,000 claims, and a lock at most 10,000 waiters", () => {
+test("a session has at most 10,000 lock requests, and a lock at most 10,000 waiters", () => {
   const log = new LogOfOne();
   log.acquire(1, 1, [want("a")]);
   const command = {

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type DescribedClaim, LEASE_CLAIM, lockMachine, type LockShape, type Want } from "@quorate/lock";
+import { type DescribedClaim, LEASE_REQUEST_NUMBER, lockMachine, type LockShape, type Want } from "@quorate/lock";
 import * as fc from "fast-check";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
 import { assertCoverage } from "../../seeded-random.ts";
 
 /**
- * A claim in the reference model. The model keeps one list of claims in log order, and searches it
+ * A lock request in the reference model. The model keeps one list of requests in log order, and searches it
  * from the start after every step.
  */
-interface PlainClaim {
+interface PlainRequest {
   readonly sequence: number;
   session: number;
   id: number;
@@ -24,7 +24,7 @@ interface PlainClaim {
   endsAtMs: number;
 }
 
-const isLease = ({ id, state }: PlainClaim): boolean => id === LEASE_CLAIM && state !== "lost";
+const isLease = ({ id, state }: PlainRequest): boolean => id === LEASE_REQUEST_NUMBER && state !== "lost";
 
 function compatible(want: Want, others: readonly Want[]): boolean {
   if (want.mode === "exclusive") return others.length === 0;
@@ -34,19 +34,19 @@ function compatible(want: Want, others: readonly Want[]): boolean {
 }
 
 class PlainLocks {
-  claims: PlainClaim[] = [];
+  lockRequests: PlainRequest[] = [];
   /** All grants of all locks, in the order in which tokens were issued. */
   readonly grants: { readonly lock: string; readonly token: number; readonly sequence: number }[] = [];
 
-  /** All claims that were ever made. */
-  readonly history: PlainClaim[] = [];
+  /** All lock requests that were ever made. */
+  readonly history: PlainRequest[] = [];
 
-  private wantsAt(lock: string, claims: readonly PlainClaim[]): readonly Want[] {
-    return claims.flatMap((claim) => claim.wants.filter((want) => want.lock === lock));
+  private wantsAt(lock: string, lockRequests: readonly PlainRequest[]): readonly Want[] {
+    return lockRequests.flatMap((lockRequest) => lockRequest.wants.filter((want) => want.lock === lock));
   }
 
-  canHave(claim: PlainClaim, before: readonly PlainClaim[]): boolean {
-    return claim.wants.every(
+  canHave(lockRequest: PlainRequest, before: readonly PlainRequest[]): boolean {
+    return lockRequest.wants.every(
       (want) =>
         this.wantsAt(
           want.lock,
@@ -56,50 +56,53 @@ class PlainLocks {
           want,
           this.wantsAt(
             want.lock,
-            this.claims.filter(({ state }) => state !== "queued"),
+            this.lockRequests.filter(({ state }) => state !== "queued"),
           ),
         ),
     );
   }
 
   grantAll({ revision, logTimeMs }: LogOfOne): void {
-    this.claims.forEach((claim, index) => {
-      if (claim.state !== "queued" || !this.canHave(claim, this.claims.slice(0, index))) return;
-      claim.state = "held";
-      claim.token = revision;
-      if (claim.deadline?.secret === "") this.collect(claim, logTimeMs);
-      for (const { lock } of claim.wants) this.grants.push({ lock, token: revision, sequence: claim.sequence });
+    this.lockRequests.forEach((lockRequest, index) => {
+      if (lockRequest.state !== "queued" || !this.canHave(lockRequest, this.lockRequests.slice(0, index))) return;
+      lockRequest.state = "held";
+      lockRequest.token = revision;
+      if (lockRequest.deadline?.secret === "") this.collect(lockRequest, logTimeMs);
+      for (const { lock } of lockRequest.wants)
+        this.grants.push({ lock, token: revision, sequence: lockRequest.sequence });
     });
   }
 
-  remove(gone: (claim: PlainClaim) => boolean): void {
-    this.claims = this.claims.filter((claim) => !gone(claim));
+  remove(gone: (lockRequest: PlainRequest) => boolean): void {
+    this.lockRequests = this.lockRequests.filter((lockRequest) => !gone(lockRequest));
   }
 
-  findBySecret(secret: string | undefined): PlainClaim | undefined {
-    return this.claims.find(({ deadline, state }) => secret && deadline?.secret === secret && state !== "lost");
+  findBySecret(secret: string | undefined): PlainRequest | undefined {
+    return this.lockRequests.find(({ deadline, state }) => secret && deadline?.secret === secret && state !== "lost");
   }
 
-  /** Starts or postpones the deadline of a held claim. */
-  collect(claim: PlainClaim, logTimeMs: number, ttlMs = claim.deadline?.ttlMs): void {
-    if (claim.state !== "held" || ttlMs === undefined) return;
-    claim.endsAtMs = Math.max(claim.endsAtMs, logTimeMs + ttlMs);
-    claim.longestMs = Math.max(claim.longestMs, ttlMs);
-    if (claim.deadline!.secret !== "") [claim.session, claim.id] = [claim.sequence, LEASE_CLAIM];
+  /** Starts or postpones the deadline of a held lock request. */
+  collect(lockRequest: PlainRequest, logTimeMs: number, ttlMs = lockRequest.deadline?.ttlMs): void {
+    if (lockRequest.state !== "held" || ttlMs === undefined) return;
+    lockRequest.endsAtMs = Math.max(lockRequest.endsAtMs, logTimeMs + ttlMs);
+    lockRequest.longestMs = Math.max(lockRequest.longestMs, ttlMs);
+    if (lockRequest.deadline!.secret !== "")
+      [lockRequest.session, lockRequest.id] = [lockRequest.sequence, LEASE_REQUEST_NUMBER];
   }
 
   /** @param findEndMs - returns until when a holder may rely on its lease. */
-  loseLeases(findEndMs: (lease: PlainClaim) => number): void {
-    for (const claim of this.claims.filter(({ deadline, state }) => deadline?.secret && state !== "lost")) {
-      if (isLease(claim)) [claim.state, claim.endsAtMs] = ["lost", findEndMs(claim) + claim.delayMs];
-      else claim.deadline = undefined;
+  loseLeases(findEndMs: (lease: PlainRequest) => number): void {
+    for (const lockRequest of this.lockRequests.filter(({ deadline, state }) => deadline?.secret && state !== "lost")) {
+      if (isLease(lockRequest))
+        [lockRequest.state, lockRequest.endsAtMs] = ["lost", findEndMs(lockRequest) + lockRequest.delayMs];
+      else lockRequest.deadline = undefined;
     }
   }
 
-  lose(claim: PlainClaim, logTimeMs: number): void {
-    claim.state = "lost";
-    claim.endsAtMs = logTimeMs + claim.delayMs;
-    if (claim.delayMs === 0) this.remove((other) => other === claim);
+  lose(lockRequest: PlainRequest, logTimeMs: number): void {
+    lockRequest.state = "lost";
+    lockRequest.endsAtMs = logTimeMs + lockRequest.delayMs;
+    if (lockRequest.delayMs === 0) this.remove((other) => other === lockRequest);
   }
 }
 
@@ -115,7 +118,7 @@ const wants = fc
   .chain((names) => fc.tuple(...names.map(wantOf)))
   .map((list): readonly Want[] => list);
 const session = fc.integer({ min: 1, max: 4 });
-const claimId = fc.integer({ min: 1, max: 3 });
+const requestNumber = fc.integer({ min: 1, max: 3 });
 
 const SECRETS = ["a", "b", "c"].map((digit) => digit.repeat(32));
 const secret = fc.constantFrom(...SECRETS);
@@ -123,7 +126,7 @@ const deadline = fc.option(fc.record({ ttlMs: fc.constantFrom(10, 50), secret: f
   nil: undefined,
   freq: 2,
 });
-/** The id of the latest claim with this secret, of the one before it, or one that is wrong in one part. */
+/** The id of the latest lock request with this secret, of the one before it, or one that is wrong in one part. */
 const leaseId = {
   secret,
   id: fc.constantFrom("right", "right", "right", "any revision", "old", "other names", "other secret"),
@@ -135,7 +138,7 @@ const action = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant("acquire" as const),
       session,
-      claim: claimId,
+      claim: requestNumber,
       wants,
       wait: fc.boolean(),
       delayMs: fc.constantFrom(0, 0, 30),
@@ -145,7 +148,13 @@ const action = fc.oneof(
   },
   {
     weight: 2,
-    arbitrary: fc.record({ kind: fc.constant("repeat" as const), session, claim: claimId, secret, wait: fc.boolean() }),
+    arbitrary: fc.record({
+      kind: fc.constant("repeat" as const),
+      session,
+      claim: requestNumber,
+      secret,
+      wait: fc.boolean(),
+    }),
   },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("collect" as const), place: fc.nat(3) }) },
   {
@@ -154,10 +163,10 @@ const action = fc.oneof(
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("release-lease" as const), ...leaseId }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("restore-backup" as const, "lose-entries" as const) }) },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constant("cancel" as const), session, claim: claimId }) },
+  { weight: 4, arbitrary: fc.record({ kind: fc.constant("cancel" as const), session, claim: requestNumber }) },
   {
     weight: 2,
-    arbitrary: fc.record({ kind: fc.constant("release" as const), session, claim: claimId, stale: fc.boolean() }),
+    arbitrary: fc.record({ kind: fc.constant("release" as const), session, claim: requestNumber, stale: fc.boolean() }),
   },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("end" as const), session }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("pass" as const), ms: fc.integer({ min: 1, max: 60 }) }) },
@@ -181,19 +190,22 @@ const CONDITIONS = [
   "a repetition gets the lease",
   "a repetition takes the place",
   "a repetition has other terms",
-  "an old id has the secret of a claim",
+  "an old id has the secret of a lock request",
   "a revoked lease is not extended",
   "a restore ends a lease",
   "a loss ends a lease",
 ];
 
-/** Checks what the log answers about a claim after `acquire`, `collect` or `extend`. */
-function expectResult(log: LogOfOne, claim: PlainClaim, result: LockShape["result"]): void {
-  const { state, sequence, token, endsAtMs } = claim;
-  if (isLease(claim))
+/** Checks what the log answers about a lock request after `acquire`, `collect` or `extend`. */
+function expectResult(log: LogOfOne, lockRequest: PlainRequest, result: LockShape["result"]): void {
+  const { state, sequence, token, endsAtMs } = lockRequest;
+  if (isLease(lockRequest))
     return assert.deepEqual(result, { kind: "lease", state, sequence, token, remainingMs: endsAtMs - log.logTimeMs });
   assert.ok(result.kind === "claim");
-  assert.deepEqual([result.session, result.status.claim, result.status.token], [claim.session, claim.id, token]);
+  assert.deepEqual(
+    [result.session, result.status.claim, result.status.token],
+    [lockRequest.session, lockRequest.id, token],
+  );
   if (state !== "queued") assert.deepEqual([result.status.state, result.status.untilMs], [state, endsAtMs]);
 }
 
@@ -206,34 +218,36 @@ function acquire(
   const { session, claim: id, wants, wait, delayMs, sessionTtlMs, deadline } = what;
   const command = { kind: "acquire", claim: id, wants, wait, delayMs, sessionTtlMs, deadline } as const;
   const result = log.apply(session, { ...command, value: new Uint8Array(0) });
-  const own = plain.claims.find((claim) => claim.state !== "lost" && claim.session === session && claim.id === id);
-  let claim = own ?? plain.findBySecret(deadline?.secret);
-  if (claim === undefined) {
+  const own = plain.lockRequests.find(
+    (lockRequest) => lockRequest.state !== "lost" && lockRequest.session === session && lockRequest.id === id,
+  );
+  let lockRequest = own ?? plain.findBySecret(deadline?.secret);
+  if (lockRequest === undefined) {
     const terms = { session, id, wants, delayMs, sessionTtlMs, deadline };
-    claim = { sequence: log.revision, ...terms, state: "queued", token: 0, longestMs: 0, endsAtMs: 0 };
-    if (!wait && !plain.canHave(claim, plain.claims)) {
+    lockRequest = { sequence: log.revision, ...terms, state: "queued", token: 0, longestMs: 0, endsAtMs: 0 };
+    if (!wait && !plain.canHave(lockRequest, plain.lockRequests)) {
       assert.ok(result.kind === "busy");
       if (result.delayedUntilMs > 0) seen.add("busy by delay");
       return;
     }
-    plain.claims.push(claim);
-    plain.history.push({ ...claim });
+    plain.lockRequests.push(lockRequest);
+    plain.history.push({ ...lockRequest });
     plain.grantAll(log);
   } else if (
-    JSON.stringify([claim.wants, claim.deadline]) !== JSON.stringify([wants, deadline]) ||
-    (own === undefined && claim.delayMs !== delayMs)
+    JSON.stringify([lockRequest.wants, lockRequest.deadline]) !== JSON.stringify([wants, deadline]) ||
+    (own === undefined && lockRequest.delayMs !== delayMs)
   ) {
     if (own === undefined) seen.add("a repetition has other terms");
     return assert.deepEqual(result, { kind: "refused", reason: own ? "claim-in-use" : "secret-in-use" });
-  } else if (isLease(claim)) {
+  } else if (isLease(lockRequest)) {
     seen.add("a repetition gets the lease");
   } else if (own === undefined) {
-    if (claim.state === "queued" && !wait) return assert.equal(result.kind, "busy");
-    [claim.session, claim.id] = [session, id];
+    if (lockRequest.state === "queued" && !wait) return assert.equal(result.kind, "busy");
+    [lockRequest.session, lockRequest.id] = [session, id];
     seen.add("a repetition takes the place");
   }
-  plain.collect(claim, log.logTimeMs);
-  expectResult(log, claim, result);
+  plain.collect(lockRequest, log.logTimeMs);
+  expectResult(log, lockRequest, result);
 }
 
 function useLease(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Extract<Action, { id: unknown }>): void {
@@ -248,25 +262,28 @@ function useLease(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Ext
     locks: what.id === "other names" ? (names.length > 1 ? names.slice(0, -1) : ["z"]) : names,
   };
   const living = plain.findBySecret(what.secret);
-  const claim = ["right", "any revision"].includes(what.id) ? living : undefined;
-  if (what.id === "old" && living !== undefined) seen.add("an old id has the secret of a claim");
+  const lockRequest = ["right", "any revision"].includes(what.id) ? living : undefined;
+  if (what.id === "old" && living !== undefined) seen.add("an old id has the secret of a lock request");
   if (what.kind === "release-lease") {
-    assert.deepEqual(log.apply(4, { kind: what.kind, lease }), { kind: "released", released: claim !== undefined });
-    return plain.remove((other) => other === claim);
+    assert.deepEqual(log.apply(4, { kind: what.kind, lease }), {
+      kind: "released",
+      released: lockRequest !== undefined,
+    });
+    return plain.remove((other) => other === lockRequest);
   }
   const result = log.apply(4, { kind: what.kind, lease, ttlMs: what.ttlMs });
-  if (claim === undefined || !isLease(claim))
+  if (lockRequest === undefined || !isLease(lockRequest))
     return assert.deepEqual(result, { kind: "lease", state: "ended", sequence: 0, token: 0, remainingMs: 0 });
-  if (claim.state === "revoked") seen.add("a revoked lease is not extended");
-  plain.collect(claim, log.logTimeMs, what.ttlMs || undefined);
-  expectResult(log, claim, result);
+  if (lockRequest.state === "revoked") seen.add("a revoked lease is not extended");
+  plain.collect(lockRequest, log.logTimeMs, what.ttlMs || undefined);
+  expectResult(log, lockRequest, result);
 }
 
 /** Applies one action to the machine and to the model. */
 function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Action): void {
-  const live = (): ((claim: PlainClaim) => boolean) => (claim) => claim.state !== "lost";
-  const find = (owner: number, id: number): PlainClaim | undefined =>
-    plain.claims.filter(live()).find((claim) => claim.session === owner && claim.id === id);
+  const live = (): ((lockRequest: PlainRequest) => boolean) => (lockRequest) => lockRequest.state !== "lost";
+  const find = (owner: number, id: number): PlainRequest | undefined =>
+    plain.lockRequests.filter(live()).find((lockRequest) => lockRequest.session === owner && lockRequest.id === id);
   switch (what.kind) {
     case "acquire":
       return acquire(log, plain, seen, what);
@@ -276,12 +293,12 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
       return;
     }
     case "collect": {
-      const claim = plain.claims.filter((each) => each.state !== "lost" && !isLease(each))[what.place];
-      if (claim === undefined) return;
-      const result = log.apply(claim.session, { kind: "collect", claim: claim.id });
-      plain.collect(claim, log.logTimeMs);
-      if (isLease(claim)) seen.add("a waiter collects its lease");
-      return expectResult(log, claim, result);
+      const lockRequest = plain.lockRequests.filter((each) => each.state !== "lost" && !isLease(each))[what.place];
+      if (lockRequest === undefined) return;
+      const result = log.apply(lockRequest.session, { kind: "collect", claim: lockRequest.id });
+      plain.collect(lockRequest, log.logTimeMs);
+      if (isLease(lockRequest)) seen.add("a waiter collects its lease");
+      return expectResult(log, lockRequest, result);
     }
     case "extend":
     case "release-lease":
@@ -292,7 +309,7 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
       const result = log.apply(what.session, { kind: "cancel", claim: what.claim });
       const was = found === undefined ? "none" : found.state === "queued" ? "queued" : "held";
       assert.deepEqual(result, { kind: "cancelled", was });
-      plain.remove((claim) => claim === found);
+      plain.remove((lockRequest) => lockRequest === found);
       break;
     }
     case "release": {
@@ -302,16 +319,18 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
       const released = found !== undefined && !what.stale;
       const result = log.apply(what.session, { kind: "release", claim: what.claim, token });
       assert.deepEqual(result, { kind: "released", released });
-      if (released) plain.remove((claim) => claim === found);
+      if (released) plain.remove((lockRequest) => lockRequest === found);
       break;
     }
     case "end": {
       if (!log.liveSessions.has(what.session)) return;
       log.endSessions(what.session);
-      for (const claim of [...plain.claims].filter((one) => one.session === what.session && one.state !== "lost")) {
-        if (claim.state === "queued") plain.remove((other) => other === claim);
+      for (const lockRequest of [...plain.lockRequests].filter(
+        (one) => one.session === what.session && one.state !== "lost",
+      )) {
+        if (lockRequest.state === "queued") plain.remove((other) => other === lockRequest);
         else {
-          plain.lose(claim, log.logTimeMs);
+          plain.lose(lockRequest, log.logTimeMs);
           seen.add("lost");
         }
       }
@@ -324,11 +343,13 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
       const toMs = log.logTimeMs + what.ms;
       while (log.machine.dueMs!() <= toMs) {
         log.advanceTo(log.machine.dueMs!());
-        for (const claim of [...plain.claims].filter((one) => one.endsAtMs > 0 && one.endsAtMs <= log.logTimeMs)) {
-          if (claim.state === "lost") plain.remove((other) => other === claim);
+        for (const lockRequest of [...plain.lockRequests].filter(
+          (one) => one.endsAtMs > 0 && one.endsAtMs <= log.logTimeMs,
+        )) {
+          if (lockRequest.state === "lost") plain.remove((other) => other === lockRequest);
           else {
-            seen.add(claim.state === "held" ? "held to its deadline" : "revoked to the end");
-            plain.lose(claim, log.logTimeMs);
+            seen.add(lockRequest.state === "held" ? "held to its deadline" : "revoked to the end");
+            plain.lose(lockRequest, log.logTimeMs);
           }
         }
         plain.grantAll(log);
@@ -339,13 +360,13 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
     }
     case "force": {
       log.apply(4, { kind: "force", lock: what.lock, token: 0, now: what.now, reason: "model" });
-      for (const claim of [...plain.claims]) {
-        if (claim.state === "queued" || !claim.wants.some(({ lock }) => lock === what.lock)) continue;
-        if (what.now) plain.remove((other) => other === claim);
-        else if (claim.state === "held") {
-          claim.state = "revoked";
-          if (!isLease(claim))
-            claim.endsAtMs = Math.min(claim.endsAtMs || Infinity, log.logTimeMs + claim.sessionTtlMs);
+      for (const lockRequest of [...plain.lockRequests]) {
+        if (lockRequest.state === "queued" || !lockRequest.wants.some(({ lock }) => lock === what.lock)) continue;
+        if (what.now) plain.remove((other) => other === lockRequest);
+        else if (lockRequest.state === "held") {
+          lockRequest.state = "revoked";
+          if (!isLease(lockRequest))
+            lockRequest.endsAtMs = Math.min(lockRequest.endsAtMs || Infinity, log.logTimeMs + lockRequest.sessionTtlMs);
         }
       }
       break;
@@ -361,17 +382,17 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
       log.machine = log.restored();
       log.revision += 1_000;
       lockMachine.lockKeeper!(log.machine).noteRestored!(log.revision);
-      if (plain.claims.some(isLease)) seen.add("a restore ends a lease");
+      if (plain.lockRequests.some(isLease)) seen.add("a restore ends a lease");
       plain.loseLeases(({ endsAtMs }) => endsAtMs);
       return;
     }
     case "lose-entries": {
       const spansMs = SECRETS.map((each) => plain.findBySecret(each)).map(
-        (claim) => claim?.longestMs || claim?.deadline!.ttlMs || 0,
+        (lockRequest) => lockRequest?.longestMs || lockRequest?.deadline!.ttlMs || 0,
       );
       assert.equal(lockMachine.lockKeeper!(log.machine).findLongestLeaseMs!(), Math.max(...spansMs));
       log.machine.entriesLost!(log.now(0));
-      if (plain.claims.some(isLease)) seen.add("a loss ends a lease");
+      if (plain.lockRequests.some(isLease)) seen.add("a loss ends a lease");
       plain.loseLeases(({ longestMs }) => log.logTimeMs + longestMs);
       break;
     }
@@ -383,11 +404,23 @@ function compare(log: LogOfOne, plain: PlainLocks): void {
   for (const name of locks) {
     const answer: LockShape["answer"] = log.query({ kind: "describe", lock: name });
     assert.ok(answer.kind === "describe");
-    const inLock = plain.claims.filter((claim) => claim.wants.some(({ lock }) => lock === name));
-    const told = (claims: readonly DescribedClaim[]): unknown =>
-      claims.map((claim) => [claim.session, claim.claim, claim.state, claim.token, claim.endsAtMs]);
-    const meant = (claims: readonly PlainClaim[]): unknown =>
-      claims.map((claim) => [claim.session, claim.id, claim.state, claim.token, claim.endsAtMs]);
+    const inLock = plain.lockRequests.filter((lockRequest) => lockRequest.wants.some(({ lock }) => lock === name));
+    const told = (lockRequests: readonly DescribedClaim[]): unknown =>
+      lockRequests.map((lockRequest) => [
+        lockRequest.session,
+        lockRequest.claim,
+        lockRequest.state,
+        lockRequest.token,
+        lockRequest.endsAtMs,
+      ]);
+    const meant = (lockRequests: readonly PlainRequest[]): unknown =>
+      lockRequests.map((lockRequest) => [
+        lockRequest.session,
+        lockRequest.id,
+        lockRequest.state,
+        lockRequest.token,
+        lockRequest.endsAtMs,
+      ]);
     const occupants = inLock
       .filter(({ state }) => state !== "queued")
       .sort((a, b) => a.token - b.token || a.sequence - b.sequence);
@@ -399,7 +432,7 @@ function compare(log: LogOfOne, plain: PlainLocks): void {
   }
 }
 
-test("the machine does what a plain list of claims, searched from the front, would do", async () => {
+test("the machine does what a plain list of lock requests, searched from the front, would do", async () => {
   const seen = new Set<string>();
   await fc.assert(
     fc.property(fc.array(action, { minLength: 1, maxLength: 60, size: "max" }), (actions) => {
@@ -409,11 +442,11 @@ test("the machine does what a plain list of claims, searched from the front, wou
         perform(log, plain, seen, what);
         compare(log, plain);
       }
-      // Grants must follow the order of arrival: no claim may overtake an earlier one.
+      // Grants must follow the order of arrival: no lock request may overtake an earlier one.
       for (const lock of locks) {
         const order = plain.grants.filter((grant) => grant.lock === lock);
         for (let index = 1; index < order.length; index++) {
-          assert.ok(order[index - 1]!.sequence < order[index]!.sequence, `a claim was overtaken at ${lock}`);
+          assert.ok(order[index - 1]!.sequence < order[index]!.sequence, `a lock request was overtaken at ${lock}`);
           assert.ok(order[index - 1]!.token <= order[index]!.token);
         }
       }

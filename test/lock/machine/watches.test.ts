@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Watches } from "../../../packages/lock/src/machine/watches.ts";
 
 test("closing a watcher, even twice, leaves the other watchers of its lock awake", () => {
-  const watches = new Watches(() => ({ claims: new Map(), locks: new Map() }));
+  const watches = new Watches(() => ({ requests: new Map(), locks: new Map() }));
   const woken = [];
   const open = (name) => watches.open({ kind: "leader", lock: "a" }, () => woken.push(name));
   const change = () => watches.wakeWatchersOf({ session: 1, id: 1, wants: [{ lock: "a" }] });

@@ -6,8 +6,8 @@ import type { Patience } from "../harness/patience.ts";
 import type { Caller, Run } from "../harness/run.ts";
 import { findBlamed } from "./blame.ts";
 import {
-  type Claim,
-  type Claims,
+  type LockRequest,
+  type LockRequests,
   holds,
   isDelayed,
   type Limits,
@@ -35,13 +35,13 @@ export interface Context {
   readonly patience: Patience;
   readonly limits: Limits;
   /** All states of the locks so far, each with the time of the world at which it began. */
-  readonly states: readonly { readonly claims: Claims; readonly atMs: number }[];
+  readonly states: readonly { readonly lockRequests: LockRequests; readonly atMs: number }[];
   /** @param isSecond - whether to take another lock client of the same session. */
   lockOf(caller: Caller, isSecond?: boolean): LockClient;
   /** Whether the caller's machine has slept, or its wall clock was set, lately. Its timers may then be late. */
   hasOddClock(caller: Caller): boolean;
   electionOf(caller: Caller, name: string): Election;
-  /** The log has granted the claim, or has told its owner that it is not revoked. */
+  /** The log has granted the lock request, or has told its owner that it is not revoked. */
   noteConfirmation(acquisition: Acquisition): void;
   /** Whether the caller has closed its client, or a fault may have cost it its session or a confirmation. */
   isExcused(caller: Caller): boolean;
@@ -57,22 +57,22 @@ export class Acquisition {
   readonly mayWait: boolean;
   /** The model's answer to the command. */
   outcome: Outcome | null = null;
-  /** The session in which the log has made the claim. */
+  /** The session in which the log has made the lock request. */
   session = 0;
   /** Its present state in the model. */
-  claim: Claim | undefined;
+  lockRequest: LockRequest | undefined;
   /** When the log has granted or confirmed it, which is after the start of that lease, and when that answer could arrive at the earliest. */
   readonly confirmations: { readonly atMs: number; readonly arrivalMs: number }[] = [];
   wasForcedNow = false;
   wasWithdrawn = false;
   held: HeldLock | null = null;
   leadership: Leadership | null = null;
-  /** From this time on, the client may take the claim out of the log. */
+  /** From this time on, the client may take the lock request out of the log. */
   withdrawsAtMs = Infinity;
   isOver = false;
   deadlineMs = Infinity;
   grantedAtMs = Infinity;
-  /** Whether the log has refused the claim, as at a limit. */
+  /** Whether the log has refused the lock request, as at a limit. */
   wasRefused = false;
   /** Whether its function under `withLock` is running. */
   isWorking = false;
@@ -80,7 +80,7 @@ export class Acquisition {
   readonly beganMs: number;
   readonly #context: Context;
   readonly #firstState: number;
-  /** Counts the claims of its caller. */
+  /** Counts the lock requests of its caller. */
   readonly #number: number;
   readonly #abort = new AbortController();
   readonly #tokens: number[] = [];
@@ -90,7 +90,7 @@ export class Acquisition {
   #holdEndMs = Infinity;
   #isAnswered = false;
   #wasRevoked = false;
-  /** Whether the claim has ended otherwise than by a command of its holder. */
+  /** Whether the lock request has ended otherwise than by a command of its holder. */
   #wasTaken = false;
   #isDelayed = false;
   #wasDelayed = false;
@@ -130,7 +130,7 @@ export class Acquisition {
     return this.held === null && this.#context.run.world.nowMs >= this.deadlineMs - 0.001;
   }
 
-  /** Less the slack of a timer. Before that, no claim may leave its queue (lock rule 4). */
+  /** Less the slack of a timer. Before that, no lock request may leave its queue (lock rule 4). */
   get isPastHalfTime(): boolean {
     return this.#context.run.world.nowMs >= (this.beganMs + this.deadlineMs) / 2 - 2.001;
   }
@@ -143,7 +143,7 @@ export class Acquisition {
   }
 
   /** Returns the deadline that its command must have, and checks the time in it. */
-  deadlineOf({ ttlMs = Infinity }): Claim["deadline"] {
+  deadlineOf({ ttlMs = Infinity }): LockRequest["deadline"] {
     const leastMs = this.#holdMsMax + HOLD_GRACE_MS;
     assert.ok(ttlMs >= leastMs && ttlMs <= 1.1 * leastMs, `${this.what} asks for a deadline of ${ttlMs} ms`);
     return ttlMs === Infinity ? undefined : { ttlMs, secret: "" };
@@ -185,22 +185,22 @@ export class Acquisition {
   }
 
   /** Called after each step of the model. */
-  follow(claims: Claims, claim: Claim | undefined): void {
-    const before = this.claim;
-    this.claim = claim;
-    if (claim?.state === "revoked" && !this.#wasRevoked) {
+  follow(lockRequests: LockRequests, lockRequest: LockRequest | undefined): void {
+    const before = this.lockRequest;
+    this.lockRequest = lockRequest;
+    if (lockRequest?.state === "revoked" && !this.#wasRevoked) {
       this.#wasRevoked = true;
       this.#context.run.hit("a holder is revoked");
       const hasHeard = () => this.isOver || (this.held !== null && (this.held.revoked || this.#hasEnded(this.held)));
       this.#expect("the news of its revocation", hasHeard, SESSION_TTL_MS / 3);
     }
-    const isDelayedNow = claim !== undefined && isDelayed(claims, claim);
+    const isDelayedNow = lockRequest !== undefined && isDelayed(lockRequests, lockRequest);
     if (isDelayedNow && !this.#isDelayed && this.#hearsOfDelays)
       this.#expect("onDelayed", () => this.#hasHeardOfDelay || !this.#isDelayed || this.#isAnswered);
     this.#isDelayed = isDelayedNow;
     this.#wasDelayed ||= isDelayedNow;
-    if (holds(claim) && !holds(before)) {
-      this.#tokens.push(claim!.token);
+    if (holds(lockRequest) && !holds(before)) {
+      this.#tokens.push(lockRequest!.token);
       this.grantedAtMs = this.#context.run.world.nowMs;
       this.#context.noteConfirmation(this);
       const { hit } = this.#context.run;
@@ -209,10 +209,11 @@ export class Acquisition {
       if (before !== undefined && this.wish.mode === "permits") hit("a waiter is granted permits");
       if (this.#abortsAt === "grant") void this.caller.sleep(0).then(() => this.giveUp());
       if (this.#isAnswered || this.#abort.signal.aborted) hit("a lock is granted to a caller that has given up");
-      // A client repeats `acquire` if its session has changed. If the grant was taken meanwhile, that queues a new claim.
-      this.#expect("the news of its grant", () => this.#isAnswered || this.claim?.state === "queued");
+      // A client repeats `acquire` if its session has changed. If the grant was taken meanwhile, that queues a new lock
+      // request.
+      this.#expect("the news of its grant", () => this.#isAnswered || this.lockRequest?.state === "queued");
     }
-    if (holds(before) && !holds(claim)) this.#judgeEnd();
+    if (holds(before) && !holds(lockRequest)) this.#judgeEnd();
   }
 
   /** The lock may pass on, so its holder must know that it is gone. */
@@ -262,7 +263,7 @@ export class Acquisition {
       this.withdrawsAtMs = Math.min(this.withdrawsAtMs, run.world.nowMs);
     } finally {
       this.#isAnswered = true;
-      const isGone = () => this.claim === undefined || this.claim.state === "lost";
+      const isGone = () => this.lockRequest === undefined || this.lockRequest.state === "lost";
       const what = `${this.what} leaves the log`;
       const isKept = () => method === "withLock" && this.held !== null && this.#context.isWindingDown(this.caller);
       const limitMs = this.wish.delayMs + SESSION_TTL_MS;
@@ -301,8 +302,8 @@ export class Acquisition {
     this.#isAnswered = true;
     this.#holdEndMs = run.world.nowMs + this.#holdMsMax;
     assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.what} is granted`);
-    assert.ok(holds(this.claim) || this.wasForcedNow || this.#isExcused(), `${this.what} has an old grant`);
-    if (!holds(this.claim)) this.#judgeEnd();
+    assert.ok(holds(this.lockRequest) || this.wasForcedNow || this.#isExcused(), `${this.what} has an old grant`);
+    if (!holds(this.lockRequest)) this.#judgeEnd();
     this.judgeLease();
     const states = [held.state];
     held.onState((state) => {
@@ -310,7 +311,7 @@ export class Acquisition {
       states.push(state);
       if (state === "lost") this.withdrawsAtMs = run.world.nowMs + this.wish.delayMs;
       if (this.#isTooLong(held))
-        this.#expect("its end in the log", () => !holds(this.claim) || this.#isExcused(), this.wish.delayMs);
+        this.#expect("its end in the log", () => !holds(this.lockRequest) || this.#isExcused(), this.wish.delayMs);
       run.spawn(Promise.resolve().then(() => this.#judgeState(states, held)));
     });
     held.onState(() => states.push("a listener that has unsubscribed"))();
@@ -360,7 +361,7 @@ export class Acquisition {
     assert.equal(this.held!.state, isLost ? "lost" : "released");
     // The holder waits for no answer after an abort or the end of its session.
     const isAnswered = !isLost && !this.#abort.signal.aborted && !this.#isExcused();
-    if (isAnswered) assert.ok(!holds(this.claim), `${this.what}: the release has returned early`);
+    if (isAnswered) assert.ok(!holds(this.lockRequest), `${this.what}: the release has returned early`);
     if (isLost || (isAnswered && this.#wasTaken)) assert.throws(assertHeld, { code: "LOCK_LOST" });
     else if (!this.#wasTaken && !this.#isExcused()) assertHeld();
   }
@@ -369,24 +370,25 @@ export class Acquisition {
     const { run, states, limits, patience } = this.#context;
     const isCalm = !patience.wasTroubled(this.caller.client, this.beganMs) && !this.#isExcused();
     if (error.detail.busyLock === undefined) {
-      // Nodes with low limits can overload a client without any fault. A claim that it sheds never reaches the log.
+      // Nodes with low limits can overload a client without any fault. A lock request that it sheds never reaches the
+      // log.
       const isThrottled = ["port.inFlightMax", "log.waitingCommandsMax"].some((name) => name in run.world.lowLimits);
       const wasShed = isThrottled && error.cause?.detail?.shedBy === "client";
       const hadTime = this.mayWait && !wasShed && this.deadlineMs - this.beganMs >= DIAGNOSIS_MS;
       const mustKnow = isCalm && hadTime && this.#tokens.length === 0 && this.wish.names.length === 1;
       return assert.ok(!mustKnow, `${this.what} does not say whom it has waited for: ${error.message}`);
     }
-    const wanted = { ...this.wish, session: this.session, claim: this.#number, state: "queued" } as Claim;
+    const wanted = { ...this.wish, session: this.session, claim: this.#number, state: "queued" } as LockRequest;
     const found = states
       .slice(this.#firstState)
-      .map(({ claims }) => findBlamed(error, claims, wanted, limits.describedMax));
+      .map(({ lockRequests }) => findBlamed(error, lockRequests, wanted, limits.describedMax));
     const blamed = found.filter((each) => each !== null);
     assert.ok(blamed.length > 0, `${this.what} blames ${JSON.stringify(error.detail)} as ${error.reason}`);
     run.hit("a late acquisition names the holder");
     const { heldForMs } = error.detail;
     if (heldForMs === undefined || !isCalm || run.wasUpset) return;
     const ageOf = ({ token }) =>
-      run.world.nowMs - states.find(({ claims }) => claims.some((each) => each.token === token))!.atMs;
+      run.world.nowMs - states.find(({ lockRequests }) => lockRequests.some((each) => each.token === token))!.atMs;
     const isRight = blamed.some((holder) => Math.abs(ageOf(holder) - heldForMs) < AGE_ERROR_MS);
     assert.ok(isRight, `${this.what} says that the lock was held for ${heldForMs} ms`);
   }
@@ -400,7 +402,7 @@ export class Acquisition {
     }
     if (code === "OVERLOADED" || code === "BAD_COMMAND") {
       this.wasRefused = true;
-      if (code === "OVERLOADED") run.hit("a claim is refused at a limit");
+      if (code === "OVERLOADED") run.hit("a lock request is refused at a limit");
       return detail.reason === this.outcome && (code === "BAD_COMMAND") === (this.outcome === "permits-differ");
     }
     if (reason === "lock-unanswered" && !this.mayWait && this.outcome === "busy") return true;

@@ -1,5 +1,13 @@
 /** Judges the error of an acquisition that was not granted in time, which names the lock and the holder to blame. */
-import { type Claim, type Claims, DESCRIBED_VALUE_LENGTH, fits, holds, mayHave, occupantsOf } from "./plain-locks.ts";
+import {
+  type LockRequest,
+  type LockRequests,
+  DESCRIBED_VALUE_LENGTH,
+  fits,
+  holds,
+  mayHave,
+  occupantsOf,
+} from "./plain-locks.ts";
 
 export interface Blame {
   readonly reason: string;
@@ -12,28 +20,34 @@ export interface Blame {
 }
 
 /**
- * Returns the holder that `blame` names if that is right in the state `claims`, "waiter" if it rightly blames an
+ * Returns the holder that `blame` names if that is right in the state `lockRequests`, "waiter" if it rightly blames an
  * earlier waiter, and otherwise null.
  *
- * @param wanted - a claim that the log has refused, or has not queued in this state, stands behind all others.
+ * @param wanted - a lock request that the log has refused, or has not queued in this state, stands behind all others.
  * @param describedMax - a client sees only so many holders of a lock, and may then even miss its own grant.
  */
-export function findBlamed({ reason, detail }: Blame, claims: Claims, wanted: Claim, describedMax: number) {
-  const queued = claims.findLast(({ session, claim }) => session === wanted.session && claim === wanted.claim);
-  const claim = queued ?? wanted;
-  const occupants = occupantsOf(claims, detail.busyLock);
+export function findBlamed(
+  { reason, detail }: Blame,
+  lockRequests: LockRequests,
+  wanted: LockRequest,
+  describedMax: number,
+) {
+  const queued = lockRequests.findLast(({ session, claim }) => session === wanted.session && claim === wanted.claim);
+  const lockRequest = queued ?? wanted;
+  const occupants = occupantsOf(lockRequests, detail.busyLock);
   const seesAll = occupants.length <= describedMax;
-  if ((holds(claim) && seesAll) || !claim.names.includes(detail.busyLock)) return null;
-  if (seesAll && mayHave(queued ? claims : [...claims, claim], claim, [detail.busyLock])) return null;
+  if ((holds(lockRequest) && seesAll) || !lockRequest.names.includes(detail.busyLock)) return null;
+  if (seesAll && mayHave(queued ? lockRequests : [...lockRequests, lockRequest], lockRequest, [detail.busyLock]))
+    return null;
   if (detail.holder === undefined) return occupants.length === 0 && reason === "lock-busy" ? "waiter" : null;
 
   const living = occupants.filter(holds);
-  const own = living.filter(({ session }) => session === claim.session);
+  const own = living.filter(({ session }) => session === lockRequest.session);
   const others = living.filter((each) => !own.includes(each));
   // Its own permits are no obstacle if the other holders can free enough.
-  const blamesOthers = claim.mode === "permits" && fits(claim, own) && others.length > 0;
+  const blamesOthers = lockRequest.mode === "permits" && fits(lockRequest, own) && others.length > 0;
   const suspects = blamesOthers ? others : ([own, living].find((some) => some.length > 0) ?? occupants);
-  const isNamed = ({ session, state, value }: Claim): boolean =>
+  const isNamed = ({ session, state, value }: LockRequest): boolean =>
     session === detail.holderSession &&
     state === detail.holderState &&
     value.slice(0, DESCRIBED_VALUE_LENGTH) === detail.holder;

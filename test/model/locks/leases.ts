@@ -5,8 +5,8 @@ import { decodeLeaseId, encodeLeaseId, type Lease } from "@quorate/lock";
 import type { Caller } from "../harness/run.ts";
 import type { Context } from "./acquisition.ts";
 import {
-  type Claim,
-  type Claims,
+  type LockRequest,
+  type LockRequests,
   findBySecret,
   holds,
   type LeaseKey,
@@ -51,7 +51,7 @@ export class Leases {
   }
 
   /** The log has reported the deadline of this lease. */
-  notePromise({ sequence, token, endsAtMs }: Claim, { logTimeMs }: Step): void {
+  notePromise({ sequence, token, endsAtMs }: LockRequest, { logTimeMs }: Step): void {
     const times = this.#times.getOrInsert(sequence, { token, promisedUntilMs: 0, reliedUntilMs: 0 });
     const untilMs = this.#context.run.world.nowMs + (endsAtMs - logTimeMs) * RELIABLE_SHARE;
     times.promisedUntilMs = Math.max(times.promisedUntilMs, untilMs);
@@ -61,7 +61,7 @@ export class Leases {
     this.#answers.add({ command, result });
   }
 
-  noteExpiry({ sequence, names }: Claim): void {
+  noteExpiry({ sequence, names }: LockRequest): void {
     const { run } = this.#context;
     const earlyMs = this.#times.get(sequence)!.reliedUntilMs - run.world.nowMs;
     assert.ok(earlyMs <= 0, `the lease of ${names.join()} ends ${earlyMs} ms before its holder stops`);
@@ -109,7 +109,7 @@ export class Leases {
   }
 }
 
-/** One call of `lease`. It has the members by which the model follows the claim of an `Acquisition`. */
+/** One call of `lease`. It has the members by which the model follows the lock request of an `Acquisition`. */
 export class LeaseRequest {
   readonly caller: Caller;
   readonly wish: Wish;
@@ -120,8 +120,8 @@ export class LeaseRequest {
   secret: string | undefined;
   outcome: Outcome | null = null;
   session = 0;
-  /** Its claim, while that belongs to its session. */
-  claim: Claim | undefined;
+  /** Its lock request, while that belongs to its session. */
+  lockRequest: LockRequest | undefined;
   /** Whether the log has answered one of its commands with a lease that is held. */
   wasServed = false;
   lease: Lease | null = null;
@@ -170,15 +170,18 @@ export class LeaseRequest {
   }
 
   /** Returns the deadline that its command must have, and checks the secret in it. */
-  deadlineOf({ secret }): Claim["deadline"] {
+  deadlineOf({ secret }): LockRequest["deadline"] {
     assert.equal(secret, (this.secret ??= secret), `${this.what} changes its secret`);
     return { ttlMs: this.wish.ttlMs!, secret };
   }
 
-  follow(_claims: Claims, claim: Claim | undefined): void {
-    if (holds(claim) && !holds(this.claim))
-      this.#expect("the collection of its grant", () => !holds(this.claim) || this.#context.isExcused(this.caller));
-    this.claim = claim;
+  follow(_lockRequests: LockRequests, lockRequest: LockRequest | undefined): void {
+    if (holds(lockRequest) && !holds(this.lockRequest))
+      this.#expect(
+        "the collection of its grant",
+        () => !holds(this.lockRequest) || this.#context.isExcused(this.caller),
+      );
+    this.lockRequest = lockRequest;
   }
 
   async #call(names: string[], { value, ...options }): Promise<void> {
@@ -195,7 +198,8 @@ export class LeaseRequest {
     }
     if (!this.#explains(reason)) throw reason;
     this.withdrawsAtMs = run.world.nowMs;
-    const findLeft = () => (this.isRepeatable ? this.claim : findBySecret(states.at(-1)!.claims, this.secret));
+    const findLeft = () =>
+      this.isRepeatable ? this.lockRequest : findBySecret(states.at(-1)!.lockRequests, this.secret);
     const isGone = () => [undefined, "lost"].includes(findLeft()?.state) || this.#context.isExcused(this.caller);
     patience.keep(this.caller.client, `${this.what} leaves the log`, isGone);
     if (reason.outcome === "unknown") return run.hit("the outcome of a request for a lease is unknown");
@@ -214,11 +218,11 @@ export class LeaseRequest {
       return cause?.code === "OVERLOADED" ? this.isPastHalfTime : run.world.nowMs >= this.#deadlineMs - 0.001;
     }
     if (code !== "LOCK_LOST") return (code === "SESSION_ENDED" || code === "CLOSED") && isExcused;
-    const past = states.slice(this.#firstState).map(({ claims }) => findBySecret(claims, this.secret));
-    const hasEnded = past.some((claim, index) => index > 0 && past[index - 1] && claim === undefined);
+    const past = states.slice(this.#firstState).map(({ lockRequests }) => findBySecret(lockRequests, this.secret));
+    const hasEnded = past.some((lockRequest, index) => index > 0 && past[index - 1] && lockRequest === undefined);
     if (reason === "lease-ended") return hasEnded;
-    const hasPassedOn = this.isRepeatable && this.claim === undefined;
-    return hasEnded || hasPassedOn || isExcused || past.some((claim) => claim?.state === "revoked");
+    const hasPassedOn = this.isRepeatable && this.lockRequest === undefined;
+    return hasEnded || hasPassedOn || isExcused || past.some((lockRequest) => lockRequest?.state === "revoked");
   }
 
   #expect(what: string, isMet: () => unknown, extraMs = 0): void {

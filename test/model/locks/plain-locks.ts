@@ -1,6 +1,9 @@
-/** The locks as one list of claims in the order of their arrival, which is searched from the front after each step. */
+/**
+ * The locks as one list of lock requests in the order of their arrival, which is searched from the front after each
+ * step.
+ */
 
-import { LEASE_CLAIM } from "@quorate/lock";
+import { LEASE_REQUEST_NUMBER } from "@quorate/lock";
 
 export const SESSION_TTL_MS = 1_500;
 
@@ -29,7 +32,7 @@ export interface LeaseKey {
   readonly locks: readonly string[];
 }
 
-export interface Claim extends Wish {
+export interface LockRequest extends Wish {
   /** The revision that has created it. */
   readonly sequence: number;
   readonly isLease?: true;
@@ -43,22 +46,22 @@ export interface Claim extends Wish {
   readonly endsAtMs: number;
 }
 
-export type Claims = readonly Claim[];
+export type LockRequests = readonly LockRequest[];
 
 export type Outcome =
   "made" | "busy" | "permits-differ" | "secret-in-use" | `${"waiters" | "claims-per-session" | "locks" | "leases"}-max`;
 
-/** The locks and claims of the cluster itself, which count towards the limits. */
+/** The locks and lock requests of the cluster itself, which count towards the limits. */
 export interface Foreign {
   readonly locks: number;
-  readonly claims: number;
+  readonly lockRequests: number;
 }
 
 const DEFAULT_LIMITS = {
   locksMax: 100_000,
   waitersMax: 10_000,
-  claimsPerSessionMax: 10_000,
-  claimsMax: 200_000,
+  requestsPerSessionMax: 10_000,
+  requestsMax: 200_000,
   leasesMax: 50_000,
   auditMax: 256,
   describedMax: 16,
@@ -88,38 +91,42 @@ export function wishOf(names: readonly string[], options, owner: string): Wish {
   };
 }
 
-const hasSecret = ({ deadline, state }: Claim): boolean => Boolean(deadline?.secret) && state !== "lost";
-export const findBySecret = (claims: Claims, secret?: string) =>
-  claims.find((claim) => hasSecret(claim) && claim.deadline!.secret === secret);
+const hasSecret = ({ deadline, state }: LockRequest): boolean => Boolean(deadline?.secret) && state !== "lost";
+export const findBySecret = (lockRequests: LockRequests, secret?: string) =>
+  lockRequests.find((lockRequest) => hasSecret(lockRequest) && lockRequest.deadline!.secret === secret);
 const termsOf = ({ names, mode, permits, permitsMax, delayMs, deadline }: Wish) =>
   JSON.stringify([names, mode, permits, permitsMax, delayMs, deadline]);
 
-export const holds = (claim?: Claim): boolean => claim?.state === "held" || claim?.state === "revoked";
-const waits = ({ state }: Claim): boolean => state === "queued";
-const claimsOf = (claims: Claims, name: string) => claims.filter(({ names }) => names.includes(name));
-export const occupantsOf = (claims: Claims, name: string) => claimsOf(claims, name).filter((each) => !waits(each));
-const byToken = (one: Claim, other: Claim): number => one.token - other.token;
-const sizeOf = (claims: Claims, name: string) => Math.max(0, ...claimsOf(claims, name).map((each) => each.permitsMax));
+export const holds = (lockRequest?: LockRequest): boolean =>
+  lockRequest?.state === "held" || lockRequest?.state === "revoked";
+const waits = ({ state }: LockRequest): boolean => state === "queued";
+const requestsOf = (lockRequests: LockRequests, name: string) =>
+  lockRequests.filter(({ names }) => names.includes(name));
+export const occupantsOf = (lockRequests: LockRequests, name: string) =>
+  requestsOf(lockRequests, name).filter((each) => !waits(each));
+const byToken = (one: LockRequest, other: LockRequest): number => one.token - other.token;
+const sizeOf = (lockRequests: LockRequests, name: string) =>
+  Math.max(0, ...requestsOf(lockRequests, name).map((each) => each.permitsMax));
 
-export function fits({ mode, permits, permitsMax }: Wish, occupants: Claims): boolean {
+export function fits({ mode, permits, permitsMax }: Wish, occupants: LockRequests): boolean {
   if (occupants.some((other) => mode === "exclusive" || other.mode !== mode)) return false;
   return occupants.reduce((sum, other) => sum + other.permits, permits) <= permitsMax;
 }
 
-/** @param names - by default, all that the claim wants. */
-export function mayHave(claims: Claims, claim: Claim, names = claim.names): boolean {
-  const isFirst = (name: string) => claimsOf(claims, name).find(waits) === claim;
-  return names.every((name) => isFirst(name) && fits(claim, occupantsOf(claims, name)));
+/** @param names - by default, all that the lock request wants. */
+export function mayHave(lockRequests: LockRequests, lockRequest: LockRequest, names = lockRequest.names): boolean {
+  const isFirst = (name: string) => requestsOf(lockRequests, name).find(waits) === lockRequest;
+  return names.every((name) => isFirst(name) && fits(lockRequest, occupantsOf(lockRequests, name)));
 }
 
-/** Whether only lock delays keep the claim waiting. */
-export function isDelayed(claims: Claims, claim: Claim): boolean {
-  const living = claims.filter(({ state }) => state !== "lost");
-  return mayHave(living, claim);
+/** Whether only lock delays keep the lock request waiting. */
+export function isDelayed(lockRequests: LockRequests, lockRequest: LockRequest): boolean {
+  const living = lockRequests.filter(({ state }) => state !== "lost");
+  return mayHave(living, lockRequest);
 }
 
 export class PlainLocks {
-  claims: Claims = [];
+  lockRequests: LockRequests = [];
   readonly audit: unknown[] = [];
   /** What the metrics must say. */
   readonly counts = { granted: 0, abandoned: 0, waitedMs: 0, forced: 0, ended: 0, busyTries: 0 };
@@ -130,19 +137,19 @@ export class PlainLocks {
   }
 
   acquire(wish: Wish, session: number, number: number, mayWait: boolean, step: Step, foreign: Foreign): Outcome {
-    const { claims, limits } = this;
-    const first = findBySecret(claims, wish.deadline?.secret);
+    const { lockRequests, limits } = this;
+    const first = findBySecret(lockRequests, wish.deadline?.secret);
     if (first !== undefined) return this.#repeat(first, wish, session, number, mayWait, step);
     if (this.#isFull(session)) return "claims-per-session-max";
-    const leased = [...claims.filter(hasSecret), wish].flatMap(({ names }) => names);
+    const leased = [...lockRequests.filter(hasSecret), wish].flatMap(({ names }) => names);
     if (wish.deadline?.secret && leased.length > limits.leasesMax) return "leases-max";
-    if (claims.length + foreign.claims >= limits.claimsMax) return "locks-max";
-    const differs = (name: string) => ![0, wish.permitsMax].includes(sizeOf(this.claims, name));
+    if (lockRequests.length + foreign.lockRequests >= limits.requestsMax) return "locks-max";
+    const differs = (name: string) => ![0, wish.permitsMax].includes(sizeOf(this.lockRequests, name));
     if (wish.mode === "permits" && wish.names.some(differs)) return "permits-differ";
-    const inUse = new Set([...claims, wish].flatMap(({ names }) => names));
+    const inUse = new Set([...lockRequests, wish].flatMap(({ names }) => names));
     if (inUse.size + foreign.locks > limits.locksMax) return "locks-max";
     const times = { valueRevision: step.revision, queuedAtMs: step.logTimeMs, grantedAtMs: 0, endsAtMs: 0 };
-    const claim: Claim = {
+    const lockRequest: LockRequest = {
       ...wish,
       sequence: step.revision,
       session,
@@ -151,90 +158,98 @@ export class PlainLocks {
       token: 0,
       ...times,
     };
-    const isFree = mayHave([...claims, claim], claim);
+    const isFree = mayHave([...lockRequests, lockRequest], lockRequest);
     if (!isFree && !mayWait) {
       this.counts.busyTries += 1;
       return "busy";
     }
-    if (wish.names.some((name) => claimsOf(claims, name).filter(waits).length >= limits.waitersMax))
+    if (wish.names.some((name) => requestsOf(lockRequests, name).filter(waits).length >= limits.waitersMax))
       return "waiters-max";
-    this.claims = [...this.claims, claim];
+    this.lockRequests = [...this.lockRequests, lockRequest];
     this.grant(step);
-    this.collect(this.claims.at(-1)!, step);
+    this.collect(this.lockRequests.at(-1)!, step);
     return "made";
   }
 
-  #repeat(first: Claim, wish: Wish, session: number, number: number, mayWait: boolean, step: Step): Outcome {
+  #repeat(first: LockRequest, wish: Wish, session: number, number: number, mayWait: boolean, step: Step): Outcome {
     if (termsOf(first) !== termsOf(wish)) return "secret-in-use";
     if (!first.isLease) {
       if (waits(first) && !mayWait) return "busy";
       if (this.#isFull(session)) return "claims-per-session-max";
       this.change(first, { session, claim: number });
     }
-    this.collect(findBySecret(this.claims, wish.deadline!.secret)!, step);
+    this.collect(findBySecret(this.lockRequests, wish.deadline!.secret)!, step);
     return "made";
   }
 
   #isFull(session: number): boolean {
-    const own = this.claims.filter((each) => each.session === session && each.state !== "lost");
-    return own.length >= this.limits.claimsPerSessionMax;
+    const own = this.lockRequests.filter((each) => each.session === session && each.state !== "lost");
+    return own.length >= this.limits.requestsPerSessionMax;
   }
 
-  /** Starts the deadline of a held claim, or postpones it. */
-  collect(claim: Claim, { logTimeMs }: Step, ttlMs = claim.deadline?.ttlMs): void {
-    if (claim.state !== "held" || ttlMs === undefined) return;
-    const sessionTtlMs = Math.max(ttlMs, claim.isLease ? claim.sessionTtlMs : 0);
-    const asLease = hasSecret(claim) && { session: claim.sequence, claim: LEASE_CLAIM, isLease: true, sessionTtlMs };
-    this.change(claim, { endsAtMs: Math.max(claim.endsAtMs, logTimeMs + ttlMs), ...asLease });
+  /** Starts the deadline of a held lock request, or postpones it. */
+  collect(lockRequest: LockRequest, { logTimeMs }: Step, ttlMs = lockRequest.deadline?.ttlMs): void {
+    if (lockRequest.state !== "held" || ttlMs === undefined) return;
+    const sessionTtlMs = Math.max(ttlMs, lockRequest.isLease ? lockRequest.sessionTtlMs : 0);
+    const asLease = hasSecret(lockRequest) && {
+      session: lockRequest.sequence,
+      claim: LEASE_REQUEST_NUMBER,
+      isLease: true,
+      sessionTtlMs,
+    };
+    this.change(lockRequest, { endsAtMs: Math.max(lockRequest.endsAtMs, logTimeMs + ttlMs), ...asLease });
   }
 
-  findByKey({ sequence, secret, locks }: LeaseKey): Claim | undefined {
-    const claim = findBySecret(this.claims, secret);
-    return claim && [0, claim.sequence].includes(sequence) && claim.names.join() === locks.join() ? claim : undefined;
+  findByKey({ sequence, secret, locks }: LeaseKey): LockRequest | undefined {
+    const lockRequest = findBySecret(this.lockRequests, secret);
+    return lockRequest && [0, lockRequest.sequence].includes(sequence) && lockRequest.names.join() === locks.join()
+      ? lockRequest
+      : undefined;
   }
 
-  change(claim: Claim, changes: Partial<Claim>): void {
-    this.claims = this.claims.map((each) => (each === claim ? { ...each, ...changes } : each));
+  change(lockRequest: LockRequest, changes: Partial<LockRequest>): void {
+    this.lockRequests = this.lockRequests.map((each) => (each === lockRequest ? { ...each, ...changes } : each));
   }
 
-  remove(claim: Claim): void {
-    this.claims = this.claims.filter((each) => each !== claim);
+  remove(lockRequest: LockRequest): void {
+    this.lockRequests = this.lockRequests.filter((each) => each !== lockRequest);
   }
 
-  withdraw(claim: Claim, step: Step): void {
-    if (waits(claim)) this.#countWait(claim, "abandoned", step);
-    this.remove(claim);
+  withdraw(lockRequest: LockRequest, step: Step): void {
+    if (waits(lockRequest)) this.#countWait(lockRequest, "abandoned", step);
+    this.remove(lockRequest);
   }
 
   /** A grant that ends in its own step has reached nobody, and needs no delay. */
   endSession(session: number, step: Step): void {
-    for (const claim of this.claims.filter((each) => each.session === session && each.state !== "lost")) {
-      if (claim.state === "held") this.counts.ended += claim.names.length;
-      if (waits(claim) || claim.token === step.revision) this.withdraw(claim, step);
-      else this.#lose(claim, step);
+    for (const lockRequest of this.lockRequests.filter((each) => each.session === session && each.state !== "lost")) {
+      if (lockRequest.state === "held") this.counts.ended += lockRequest.names.length;
+      if (waits(lockRequest) || lockRequest.token === step.revision) this.withdraw(lockRequest, step);
+      else this.#lose(lockRequest, step);
     }
   }
 
   advance(step: Step): void {
-    for (const claim of this.claims.filter(({ endsAtMs }) => endsAtMs > 0 && endsAtMs <= step.logTimeMs)) {
-      if (claim.state === "held") this.counts.ended += claim.names.length;
-      if (claim.state === "lost") this.remove(claim);
-      else this.#lose(claim, step);
+    for (const lockRequest of this.lockRequests.filter(({ endsAtMs }) => endsAtMs > 0 && endsAtMs <= step.logTimeMs)) {
+      if (lockRequest.state === "held") this.counts.ended += lockRequest.names.length;
+      if (lockRequest.state === "lost") this.remove(lockRequest);
+      else this.#lose(lockRequest, step);
     }
   }
 
   force(lock: string, { token = 0, now = false, reason }, session: number, { revision, logTimeMs }: Step) {
-    const isMeant = (claim: Claim) => (holds(claim) ? [0, claim.token].includes(token) : now && token === 0);
-    const forced = occupantsOf(this.claims, lock)
+    const isMeant = (lockRequest: LockRequest) =>
+      holds(lockRequest) ? [0, lockRequest.token].includes(token) : now && token === 0;
+    const forced = occupantsOf(this.lockRequests, lock)
       .filter(isMeant)
       .slice(0, this.limits.forcedMax)
-      .map((claim) => {
-        if (claim.state === "held") this.counts.forced += claim.names.length;
-        const confirmedUntilMs = claim.isLease ? Infinity : logTimeMs + claim.sessionTtlMs;
-        const endsAtMs = now ? 0 : Math.min(claim.endsAtMs || Infinity, confirmedUntilMs);
-        if (now) this.remove(claim);
-        else this.change(claim, { state: "revoked", endsAtMs });
-        return { session: claim.session, claim: claim.claim, token: claim.token, endsAtMs };
+      .map((lockRequest) => {
+        if (lockRequest.state === "held") this.counts.forced += lockRequest.names.length;
+        const confirmedUntilMs = lockRequest.isLease ? Infinity : logTimeMs + lockRequest.sessionTtlMs;
+        const endsAtMs = now ? 0 : Math.min(lockRequest.endsAtMs || Infinity, confirmedUntilMs);
+        if (now) this.remove(lockRequest);
+        else this.change(lockRequest, { state: "revoked", endsAtMs });
+        return { session: lockRequest.session, claim: lockRequest.claim, token: lockRequest.token, endsAtMs };
       });
     const taken = forced.map((each) => [each.session, each.token]);
     if (taken.length > 0) this.audit.push({ revision, logTimeMs, lock, session, now, reason, taken });
@@ -244,34 +259,37 @@ export class PlainLocks {
 
   /** Ends each step. */
   grant(step: Step): void {
-    for (const claim of this.claims) {
-      if (!mayHave(this.claims, claim)) continue;
-      if (claim.valueRevision < step.revision) this.#countWait(claim, "granted", step);
-      const endsAtMs = claim.deadline?.secret === "" ? step.logTimeMs + claim.deadline.ttlMs : 0;
-      this.change(claim, { state: "held", token: step.revision, grantedAtMs: step.logTimeMs, endsAtMs });
+    for (const lockRequest of this.lockRequests) {
+      if (!mayHave(this.lockRequests, lockRequest)) continue;
+      if (lockRequest.valueRevision < step.revision) this.#countWait(lockRequest, "granted", step);
+      const endsAtMs = lockRequest.deadline?.secret === "" ? step.logTimeMs + lockRequest.deadline.ttlMs : 0;
+      this.change(lockRequest, { state: "held", token: step.revision, grantedAtMs: step.logTimeMs, endsAtMs });
     }
   }
 
-  #countWait({ queuedAtMs }: Claim, outcome: "granted" | "abandoned", { logTimeMs }: Step): void {
+  #countWait({ queuedAtMs }: LockRequest, outcome: "granted" | "abandoned", { logTimeMs }: Step): void {
     this.counts[outcome] += 1;
     this.counts.waitedMs += logTimeMs - queuedAtMs;
   }
 
-  #lose(claim: Claim, { logTimeMs }: Step): void {
-    if (claim.delayMs === 0) this.remove(claim);
-    else this.change(claim, { state: "lost", endsAtMs: logTimeMs + claim.delayMs });
+  #lose(lockRequest: LockRequest, { logTimeMs }: Step): void {
+    if (lockRequest.delayMs === 0) this.remove(lockRequest);
+    else this.change(lockRequest, { state: "lost", endsAtMs: logTimeMs + lockRequest.delayMs });
   }
 }
 
-export function describe(claims: Claims, name: string, { describedMax }: Limits) {
-  const show = (claim: Claim) => ({
-    ...Object.fromEntries(Object.entries(claim).filter(([field]) => !UNSHOWN.includes(field))),
-    value: claim.value.slice(0, DESCRIBED_VALUE_LENGTH),
+export function describe(lockRequests: LockRequests, name: string, { describedMax }: Limits) {
+  const show = (lockRequest: LockRequest) => ({
+    ...Object.fromEntries(Object.entries(lockRequest).filter(([field]) => !UNSHOWN.includes(field))),
+    value: lockRequest.value.slice(0, DESCRIBED_VALUE_LENGTH),
   });
-  const [occupants, waiters] = [occupantsOf(claims, name).sort(byToken), claimsOf(claims, name).filter(waits)];
+  const [occupants, waiters] = [
+    occupantsOf(lockRequests, name).sort(byToken),
+    requestsOf(lockRequests, name).filter(waits),
+  ];
   return {
     name,
-    permitsMax: sizeOf(claims, name),
+    permitsMax: sizeOf(lockRequests, name),
     occupants: occupants.slice(0, describedMax).map(show),
     occupantCount: occupants.length,
     waiters: waiters.slice(0, describedMax).map(show),
@@ -279,18 +297,21 @@ export function describe(claims: Claims, name: string, { describedMax }: Limits)
   };
 }
 
-export function list(claims: Claims, { prefix, after = "", limit = Infinity }, limits: Limits) {
-  const all = new Set(claims.flatMap(({ names }) => names));
+export function list(lockRequests: LockRequests, { prefix, after = "", limit = Infinity }, limits: Limits) {
+  const all = new Set(lockRequests.flatMap(({ names }) => names));
   const names = [...all].filter((name) => name.startsWith(prefix) && name > after).sort();
-  return { locks: names.slice(0, limit).map((name) => describe(claims, name, limits)), more: names.length > limit };
+  return {
+    locks: names.slice(0, limit).map((name) => describe(lockRequests, name, limits)),
+    more: names.length > limit,
+  };
 }
 
-export function isHeldUnder(claims: Claims, name: string, token: number): boolean {
-  return claimsOf(claims, name).some((claim) => holds(claim) && claim.token === token);
+export function isHeldUnder(lockRequests: LockRequests, name: string, token: number): boolean {
+  return requestsOf(lockRequests, name).some((lockRequest) => holds(lockRequest) && lockRequest.token === token);
 }
 
-export function leaderOf(claims: Claims, name: string) {
-  const [first] = claimsOf(claims, name).filter(holds).sort(byToken);
+export function leaderOf(lockRequests: LockRequests, name: string) {
+  const [first] = requestsOf(lockRequests, name).filter(holds).sort(byToken);
   if (first === undefined) return null;
   const { session, token, value, valueRevision, state, endsAtMs } = first;
   return { session, token, value, valueRevision, endsAtMs: state === "revoked" ? endsAtMs : 0 };

@@ -6,7 +6,7 @@ import type { Foreign } from "./plain-locks.ts";
 
 const INPUTS = ["apply", "advance", "sessionEnded"] as const;
 
-/** `apply` also gets the cluster's own claims, as they were before an `acquire`. */
+/** `apply` also gets the cluster's own lock requests, as they were before an `acquire`. */
 type Listener = Record<(typeof INPUTS)[number], (...parameters: never[]) => void>;
 
 /** Gives the nodes the real lock machine, and passes each of its inputs on once, soon after the first replica has it. */
@@ -60,5 +60,8 @@ export class Tap {
 
 function findForeign(machine): Foreign {
   const { locks } = machine.query({ kind: "list", prefix: "quorate/", after: "", limit: 100 });
-  return { locks: locks.length, claims: locks.reduce((sum, lock) => sum + lock.occupantCount + lock.waiterCount, 0) };
+  return {
+    locks: locks.length,
+    lockRequests: locks.reduce((sum, lock) => sum + lock.occupantCount + lock.waiterCount, 0),
+  };
 }

@@ -44,13 +44,16 @@ export class Waiting {
     }
   }
 
-  /** Each wish is made again and again (lock rules 5 and 6). The claims of a client must be queued in the order of its calls. */
+  /**
+   * Each wish is made again and again (lock rules 5 and 6). The lock requests of a client must be queued in the order of its
+   * calls.
+   */
   async passOn(wishes: readonly Parameters<Acquire>[2][], clientCount: number): Promise<void> {
     const { run, patience, states } = this.#context;
     const [beganMs, firstState] = [run.world.nowMs, states.length];
     const callers = await this.#connect(clientCount);
     const stops = [
-      run.cluster.whenReached("claim-deferred", () => run.hit("a claim is deferred")),
+      run.cluster.whenReached("lock-request-deferred", () => run.hit("a lock request is deferred")),
       run.cluster.whenReached("grant-in-reply", () => run.hit("a reply reports a later grant")),
     ];
     const all: Acquisition[] = [];
@@ -62,11 +65,11 @@ export class Waiting {
     for (const stop of stops) stop();
     if (patience.wasTroubled(null, beganMs)) return;
     const sessions = new Set(all.map(({ session }) => session));
-    for (const { claims } of states.slice(firstState)) {
+    for (const { lockRequests } of states.slice(firstState)) {
       for (const session of sessions) {
-        const numbers = claims.filter((each) => each.session === session).map(({ claim }) => claim);
+        const numbers = lockRequests.filter((each) => each.session === session).map(({ claim }) => claim);
         const isInOrder = numbers.every((number, index) => index === 0 || numbers[index - 1]! < number);
-        assert.ok(isInOrder, `session ${session} has queued its claims as ${numbers.join()}`);
+        assert.ok(isInOrder, `session ${session} has queued its lock requests as ${numbers.join()}`);
       }
     }
   }

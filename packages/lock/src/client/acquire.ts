@@ -1,23 +1,24 @@
 /**
  * Acquires locks for a session, by the lock rules of docs/internals/protocol-locks.md.
  *
- * 1. The command `acquire` creates a claim, which the log grants or queues.
- * 2. The reply to a patient claim may report a later grant. Any other queued claim is watched until an event does. Just before its deadline, it leaves the queue.
+ * 1. The command `acquire` creates a lock request, which the log grants or queues.
+ * 2. The reply to a patient lock request may report a later grant. Any other queued request is watched until an event does.
+ *    Just before its deadline, it leaves the queue.
  * 3. The grant is confirmed through the log only if too little of its lease is left, or of the time that `holdMsMax` allows.
- * 4. If that deadline has ended the claim before the client could use it, the client begins again.
+ * 4. If that deadline has ended the lock request before the client could use it, the client begins again.
  *
  * Invariants:
  * - A lease counts from the sending of a request that precedes any revocation in the log, never from an event.
- * - If the caller gets no lock, its claim leaves the log.
+ * - If the caller gets no lock, its lock request leaves the log.
  */
 import { CLOCK_LAG_MS_MAX, forwardAbort, type LeaseTime, QuorateError } from "@quorate/base";
 import { LocalLease, localLeaseMs, type SessionLease } from "@quorate/machine";
 
-import type { Deadline } from "../machine/claim.ts";
+import type { Deadline } from "../machine/lock-request.ts";
 import type { ClaimStatus } from "../machine/status.ts";
 import { Cancellation } from "./cancellation.ts";
-import type { ClaimConfirmer } from "./claim-confirmer.ts";
-import { type Acquisition, collectGrant, createClaim, type CreatedClaim, watchClaim } from "./claim-request.ts";
+import type { RequestConfirmer } from "./request-confirmer.ts";
+import { type Acquisition, collectGrant, createRequest, type CreatedRequest, watchRequest } from "./request-steps.ts";
 import { joinNames, sessionEndedError, takenError, unexpectedAnswerError } from "./errors.ts";
 import { HeldLock } from "./held-lock.ts";
 import { WaitDiagnosis } from "./wait-diagnosis.ts";
@@ -36,17 +37,17 @@ export function deadlineOfHold(holdMsMax: number, drift: number): Deadline | und
 
 /**
  * Acquires the locks. A timeout or an abort is `not-applied`: the caller never gets the locks, and
- * a claim that the log may have is withdrawn in the background.
+ * a lock request that the log may have is withdrawn in the background.
  */
-export async function acquireClaim(requested: Acquisition): Promise<HeldLock | null> {
+export async function acquireLocks(requested: Acquisition): Promise<HeldLock | null> {
   let acquisition = requested;
   const cancellation = new Cancellation(acquisition);
   const diagnosis = new WaitDiagnosis(acquisition);
   try {
     for (;;) {
-      let created: CreatedClaim | null;
+      let created: CreatedRequest | null;
       try {
-        created = await createClaim(acquisition, diagnosis, cancellation);
+        created = await createRequest(acquisition, diagnosis, cancellation);
       } catch (error) {
         if (acquisition.deadline === undefined || !mayLackDeadlines(error)) throw error;
         acquisition = { ...acquisition, deadline: undefined };
@@ -63,12 +64,12 @@ export async function acquireClaim(requested: Acquisition): Promise<HeldLock | n
       const grant = status.state === "held" ? createGrant(confirmer.lease, status.token, sentAt) : null;
       if (grant === null) diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
       if (grant !== null && findShortLease(acquisition, confirmer, grant, USEFUL_SHARE) === null)
-        return holdClaim(acquisition, confirmer, grant);
+        return holdRequest(acquisition, confirmer, grant);
       const held = await waitUntilHeld(acquisition, created, grant, cancellation);
       if (held !== "expired") return held;
     }
   } catch (error) {
-    // Even if the log has applied the command, its claim has ended with the session.
+    // Even if the log has applied the command, its lock request has ended with the session.
     if (error instanceof QuorateError && error.code === "SESSION_ENDED" && error.outcome === "unknown")
       throw sessionEndedError(joinNames(acquisition), error);
     throw await cancellation.errorToThrow(error, diagnosis);
@@ -87,7 +88,7 @@ function mayLackDeadlines(error: unknown): boolean {
   return error.code === "NOT_ACTIVE" || error.reason === "needs-admin" || error.reason === "not-understood";
 }
 
-/** A claim holds its locks under `token`. Its lease counts from `sentAt`. */
+/** A lock request holds its locks under `token`. Its lease counts from `sentAt`. */
 interface Grant {
   readonly token: number;
   readonly sentAt: LeaseTime;
@@ -96,7 +97,7 @@ interface Grant {
 /**
  * Chooses the start of the lease (lock rule 1).
  *
- * @param askedAt - when the client sent a request whose reply said that the claim was waiting or held.
+ * @param askedAt - when the client sent a command whose reply said that the lock request was waiting or held.
  */
 function createGrant({ lastRenewal }: SessionLease, token: number, askedAt: LeaseTime): Grant {
   const precedesGrant = lastRenewal !== undefined && lastRenewal.revision < token;
@@ -104,10 +105,13 @@ function createGrant({ lastRenewal }: SessionLease, token: number, askedAt: Leas
   return { token, sentAt: isLater ? lastRenewal.sent : askedAt };
 }
 
-/** Waits until the claim holds its locks, with a useful lease, or its deadline has ended it. Cancels the claim on an error. */
+/**
+ * Waits until the lock request holds its locks, with a useful lease, or its deadline has ended it. Cancels the request on an
+ * error.
+ */
 async function waitUntilHeld(
   acquisition: Acquisition,
-  created: CreatedClaim,
+  created: CreatedRequest,
   firstGrant: Grant | null,
   { signal, deadlineMs }: Cancellation,
 ): Promise<HeldLock | "expired"> {
@@ -116,10 +120,11 @@ async function waitUntilHeld(
   const stopController = new AbortController();
   const stopForwarding = forwardAbort([signal, lease.ended], stopController);
   const stopSignal = stopController.signal;
-  const { claim, timeoutMs } = acquisition;
-  const waiter = firstGrant === null && timeoutMs > 0 ? confirmer.dequeuer.add(claim, deadlineMs, timeoutMs) : null;
+  const { requestNumber, timeoutMs } = acquisition;
+  const waiter =
+    firstGrant === null && timeoutMs > 0 ? confirmer.dequeuer.add(requestNumber, deadlineMs, timeoutMs) : null;
   const waitForGrant = (): Promise<Grant | "expired"> =>
-    watchClaim<Grant | "expired">(acquisition, created, waiter, stopSignal, (token) =>
+    watchRequest<Grant | "expired">(acquisition, created, waiter, stopSignal, (token) =>
       token === null ? askForGrant(acquisition, confirmer, stopSignal) : createGrant(lease, token, created.sentAt),
     );
   try {
@@ -130,12 +135,12 @@ async function waitUntilHeld(
       stopSignal.throwIfAborted();
       if (grant === "expired") return grant;
       const short = findShortLease(acquisition, confirmer, grant, refreshes < REFRESHES_MAX ? USEFUL_SHARE : 0);
-      if (short === null) return holdClaim(acquisition, confirmer, grant);
+      if (short === null) return holdRequest(acquisition, confirmer, grant);
       if (short === "session") await confirmer.waitForRenewal(stopSignal);
       else grant = (await askForGrant(acquisition, confirmer, stopSignal)) ?? (await waitForGrant());
     }
   } catch (error) {
-    if (waiter?.state !== "left") confirmer.withdraw(claim);
+    if (waiter?.state !== "left") confirmer.withdraw(requestNumber);
     throw lease.ended.aborted ? sessionEndedError(joinNames(acquisition), error) : error;
   } finally {
     if (waiter !== null) confirmer.dequeuer.remove(waiter);
@@ -146,37 +151,46 @@ async function waitUntilHeld(
 /** Returns the lease of which at most `share` is left; null if both have more. */
 function findShortLease(
   { drift, deadline, holdMsMax }: Acquisition,
-  { lease }: ClaimConfirmer,
+  { lease }: RequestConfirmer,
   { sentAt }: Grant,
   share: number,
-): "session" | "claim" | null {
+): "session" | "lock-request" | null {
   const neededMs = Math.max(0, share * localLeaseMs(lease.ttlMs, drift));
   if (!(lease.remainingMs() > neededMs)) return "session";
   if (deadline !== undefined) {
     const holdLeftMs = new LocalLease(lease.clock, sentAt, deadline.ttlMs, drift).remainingMs();
-    if (!(holdLeftMs > (share > 0 ? holdMsMax : 0))) return "claim";
+    if (!(holdLeftMs > (share > 0 ? holdMsMax : 0))) return "lock-request";
   }
-  return new LocalLease(lease.clock, sentAt, lease.ttlMs, drift).remainingMs() > neededMs ? null : "claim";
+  return new LocalLease(lease.clock, sentAt, lease.ttlMs, drift).remainingMs() > neededMs ? null : "lock-request";
 }
 
-function holdClaim(acquisition: Acquisition, confirmer: ClaimConfirmer, { token, sentAt }: Grant): HeldLock {
-  const { claim, wants, delayMs, holdMsMax, deadline, drift } = acquisition;
+function holdRequest(acquisition: Acquisition, confirmer: RequestConfirmer, { token, sentAt }: Grant): HeldLock {
+  const { requestNumber, wants, delayMs, holdMsMax, deadline, drift } = acquisition;
   const { lastRenewal, ttlMs } = confirmer.lease;
   const names = wants.map(({ lock }) => lock);
-  const held = new HeldLock(confirmer, { names, claim, token, sentAt, delayMs, holdMsMax, deadline, drift });
-  // The claim has missed the confirmation after that renewal, and could be in jeopardy before the next one.
+  const held = new HeldLock(confirmer, {
+    names,
+    requestNumber,
+    token,
+    sentAt,
+    delayMs,
+    holdMsMax,
+    deadline,
+    drift,
+  });
+  // The lock request has missed the confirmation after that renewal, and could be in jeopardy before the next one.
   if (lastRenewal !== undefined && lastRenewal.sent.elapsedMsMax - sentAt.elapsedMsMax > ttlMs / 10)
     confirmer.confirm();
   return held;
 }
 
 /**
- * Asks the log for the status of the claim. Returns null if the claim still waits. Throws
- * `LOCK_LOST` if the claim was revoked or no longer exists.
+ * Asks the log for the status of the lock request. Returns null if the request still waits. Throws
+ * `LOCK_LOST` if the request was revoked or no longer exists.
  */
 async function askForGrant(
   acquisition: Acquisition,
-  confirmer: ClaimConfirmer,
+  confirmer: RequestConfirmer,
   signal: AbortSignal,
 ): Promise<Grant | "expired" | null> {
   const { status, sentAt } = await fetchStatus(acquisition, confirmer, signal);
@@ -190,11 +204,11 @@ async function askForGrant(
 /** Only the caller's own timeout may end an acquisition. After a late answer, `waitUntilHeld` asks again. */
 async function fetchStatus(
   acquisition: Acquisition,
-  confirmer: ClaimConfirmer,
+  confirmer: RequestConfirmer,
   signal: AbortSignal,
 ): Promise<{ readonly status: ClaimStatus; readonly sentAt: LeaseTime }> {
   if (acquisition.deadline === undefined) {
-    const { statuses, sent } = await confirmer.fetchStatuses([acquisition.claim], { timeoutMs: 0, signal });
+    const { statuses, sent } = await confirmer.fetchStatuses([acquisition.requestNumber], { timeoutMs: 0, signal });
     return { status: statuses[0]!, sentAt: sent };
   }
   const { result, sentAt } = await collectGrant(acquisition, confirmer, { timeoutMs: 0, signal });

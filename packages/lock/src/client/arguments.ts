@@ -9,7 +9,7 @@ import {
   PERMITS_MAX,
   REASON_LENGTH_MAX,
   VALUE_BYTES_MAX,
-  LOCKS_PER_CLAIM_MAX,
+  LOCKS_PER_REQUEST_MAX,
 } from "../machine/limits.ts";
 import type { LockClient } from "./lock-client.ts";
 
@@ -17,7 +17,7 @@ const { anyOf, anything, callback, duration, flag, knownFields, listOf, optional
   argument;
 
 const name = text(1, LOCK_NAME_LENGTH_MAX);
-const names = anyOf(name, listOf(name, 1, LOCKS_PER_CLAIM_MAX));
+const names = anyOf(name, listOf(name, 1, LOCKS_PER_REQUEST_MAX));
 const permitCount = wholeNumber(1, PERMITS_MAX);
 const value = argument.bytes(VALUE_BYTES_MAX);
 const delayMs = wholeNumber(0, DELAY_MS_MAX);

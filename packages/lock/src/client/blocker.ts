@@ -1,8 +1,8 @@
-import type { Want } from "../machine/claim.ts";
+import type { Want } from "../machine/lock-request.ts";
 import type { DescribedClaim } from "../machine/query.ts";
 import type { LockListing } from "./lock-client.ts";
 
-/** A lock that keeps a claim waiting. */
+/** A lock that keeps a lock request waiting. */
 export interface Blocker {
   readonly listing: LockListing;
   /** Undefined if the lock is free, but reserved for an earlier waiter. */
@@ -11,12 +11,12 @@ export interface Blocker {
   readonly isSelf: boolean;
 }
 
-/** Returns null if this lock does not keep the claim waiting. */
-export function findBlocker(want: Want, listing: LockListing, session: number, claim: number): Blocker | null {
+/** Returns null if this lock does not keep the lock request waiting. */
+export function findBlocker(want: Want, listing: LockListing, session: number, requestNumber: number): Blocker | null {
   const { occupants, occupantCount, waiters } = listing;
-  const isThisClaim = (each: DescribedClaim): boolean => each.session === session && each.claim === claim;
-  if (occupants.some(isThisClaim)) return null;
-  const isBehindWaiter = waiters[0] !== undefined && !isThisClaim(waiters[0]);
+  const isThisRequest = (each: DescribedClaim): boolean => each.session === session && each.claim === requestNumber;
+  if (occupants.some(isThisRequest)) return null;
+  const isBehindWaiter = waiters[0] !== undefined && !isThisRequest(waiters[0]);
   const hasUnlistedPermits = want.mode === "permits" && occupantCount > occupants.length;
   if (!isBehindWaiter && !hasUnlistedPermits && !conflicts(want, occupants)) return null;
 

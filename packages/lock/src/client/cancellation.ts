@@ -1,9 +1,9 @@
 import { forwardAbort, onAbort, QuorateError } from "@quorate/base";
 
 import { joinNames } from "./errors.ts";
-import type { DiagnosedClaim, WaitDiagnosis } from "./wait-diagnosis.ts";
+import type { DiagnosedRequest, WaitDiagnosis } from "./wait-diagnosis.ts";
 
-type Acquisition = DiagnosedClaim & { readonly signal: AbortSignal | undefined };
+type Acquisition = DiagnosedRequest & { readonly signal: AbortSignal | undefined };
 
 /**
  * Controllers that have not aborted, for the next acquisitions. In Node, a new signal and its first

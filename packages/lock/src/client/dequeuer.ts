@@ -1,10 +1,10 @@
 /**
- * Takes the waiting claims of one session out of their queues just before their deadlines (lock rule 4).
+ * Takes the waiting lock requests of one session out of their queues just before their deadlines (lock rule 4).
  *
  * 1. If half of a timeout has passed and only one round trip is known, a `confirm` measures another. The first may have met a stall.
- * 2. About two round trips before its deadline, a claim becomes due.
- * 3. The due claims share one command `dequeue`, which spares those that the log has granted meanwhile.
- * 4. If that command fails, as before its version is in force, the claims wait on, and are cancelled at their deadlines.
+ * 2. About two round trips before its deadline, a request becomes due.
+ * 3. The due requests share one command `dequeue`, which spares those that the log has granted meanwhile.
+ * 4. If that command fails, as before its version is in force, the requests wait on, and are cancelled at their deadlines.
  *
  * Safety depends on nothing here.
  */
@@ -24,10 +24,10 @@ const TIMER_SLACK_MS = 2;
 /** The pause after a failed command, as when its version is not in force yet. */
 const PAUSE_MS = 10_000;
 
-/** A waiting claim with a deadline. */
+/** A waiting lock request with a deadline. */
 export interface Waiter {
-  readonly claim: number;
-  /** `leaving`: the log may have removed the claim. `left`: it has. */
+  readonly requestNumber: number;
+  /** `leaving`: the log may have removed the lock request. `left`: it has. */
   state: "waiting" | "leaving" | "left";
   stopTimer: () => void;
 }
@@ -38,7 +38,7 @@ export class Dequeuer {
   readonly #sessionEnded: AbortSignal;
   /** With the time at which each should have been sent. */
   readonly #due = new Map<Waiter, number>();
-  /** From the due time of a claim to the reply. Under load, that is longer than a round trip. */
+  /** From the due time of a lock request to the reply. Under load, that is longer than a round trip. */
   readonly #delays = new RecentMax();
   #delayNotedMs = -Infinity;
   readonly #roundTrips = new RoundTrips();
@@ -60,8 +60,8 @@ export class Dequeuer {
   }
 
   /** Call `remove` when the wait is over. */
-  add(claim: number, deadlineMs: number, timeoutMs: number): Waiter {
-    const waiter: Waiter = { claim, state: "waiting", stopTimer: () => undefined };
+  add(requestNumber: number, deadlineMs: number, timeoutMs: number): Waiter {
+    const waiter: Waiter = { requestNumber, state: "waiting", stopTimer: () => undefined };
     const check = (plannedMs: number): void => {
       const nowMs = this.#clock.nowMs();
       const leftMs = deadlineMs - nowMs;
@@ -75,7 +75,7 @@ export class Dequeuer {
     const checkWhenReliable = async (): Promise<void> => {
       let isRemoved = false;
       waiter.stopTimer = () => void (isRemoved = true);
-      if (!this.#roundTrips.isReliable) await (this.#probe ??= this.#measure(claim));
+      if (!this.#roundTrips.isReliable) await (this.#probe ??= this.#measure(requestNumber));
       if (!isRemoved && this.#roundTrips.isReliable) check(this.#clock.nowMs());
     };
     const halfTimeInMs = Math.max(0, deadlineMs - timeoutMs / 2 - this.#clock.nowMs());
@@ -88,8 +88,8 @@ export class Dequeuer {
     this.#due.delete(waiter);
   }
 
-  async #measure(claim: number): Promise<void> {
-    const command = encodeCommand({ kind: "confirm", claims: [claim] });
+  async #measure(requestNumber: number): Promise<void> {
+    const command = encodeCommand({ kind: "confirm", claims: [requestNumber] });
     const sentMs = this.#clock.nowMs();
     try {
       await this.#caller.call(LOCK_MACHINE, command, { timeoutMs: 0, signal: this.#sessionEnded });
@@ -120,7 +120,10 @@ export class Dequeuer {
   }
 
   async #send(waiters: readonly Waiter[], dueMs: number): Promise<void> {
-    const command = encodeCommand({ kind: "dequeue", claims: waiters.map(({ claim }) => claim) });
+    const command = encodeCommand({
+      kind: "dequeue",
+      claims: waiters.map(({ requestNumber }) => requestNumber),
+    });
     const options = { timeoutMs: 0, signal: this.#sessionEnded };
     this.#commandCount += 1;
     try {

@@ -1,8 +1,8 @@
 import { type Code, QuorateError, type Reason, REASONS } from "@quorate/base";
 
-import type { Want } from "../machine/claim.ts";
+import type { Want } from "../machine/lock-request.ts";
 import type { LockRefusal } from "../machine/command.ts";
-import { CLAIMS_MAX, CLAIMS_PER_SESSION_MAX, LEASES_MAX, LOCKS_MAX, WAITERS_MAX } from "../machine/limits.ts";
+import { REQUESTS_MAX, REQUESTS_PER_SESSION_MAX, LEASES_MAX, LOCKS_MAX, WAITERS_MAX } from "../machine/limits.ts";
 
 const REFUSALS: { readonly [R in LockRefusal]: readonly [code: Code, words: string] } = {
   "no-session": ["SESSION_ENDED", "its session is over. Call again: a new one is opened."],
@@ -16,12 +16,12 @@ const REFUSALS: { readonly [R in LockRefusal]: readonly [code: Code, words: stri
   ],
   "locks-max": [
     "OVERLOADED",
-    `${LOCKS_MAX} locks are in use, or ${CLAIMS_MAX} claims hold locks or wait for them, which is the limit. Release some.`,
+    `${LOCKS_MAX} locks are in use, or ${REQUESTS_MAX} claims hold locks or wait for them, which is the limit. Release some.`,
   ],
   "waiters-max": ["OVERLOADED", `${WAITERS_MAX} claims wait for it, which is the limit. Call again later.`],
   "claims-per-session-max": [
     "OVERLOADED",
-    `its session has ${CLAIMS_PER_SESSION_MAX} claims, which is the limit. Release some.`,
+    `its session has ${REQUESTS_PER_SESSION_MAX} claims, which is the limit. Release some.`,
   ],
   "leases-max": ["OVERLOADED", `leases hold or wait for ${LEASES_MAX} locks, which is the limit. Release some.`],
   "secret-in-use": [
@@ -59,7 +59,7 @@ export function sessionEndedError(names: string, cause?: unknown): QuorateError 
   );
 }
 
-/** Creates the error for a claim that has ended between its request and the client's learning of a grant. */
+/** Creates the error for a lock request that has ended between its `acquire` and the client's learning of a grant. */
 export function takenError(locks: string, token: number): QuorateError {
   const why = "it was taken from the queue, or by force, before it was granted here";
   return lostError(locks, token, { reason: "lock-revoked", why });

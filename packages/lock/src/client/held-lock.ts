@@ -9,12 +9,12 @@ import {
 } from "@quorate/base";
 import { LocalLease, localLeaseMs } from "@quorate/machine";
 
-import type { Deadline } from "../machine/claim.ts";
+import type { Deadline } from "../machine/lock-request.ts";
 import { encodeCommand, decodeResult } from "../machine/command.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import type { ClaimStatus } from "../machine/status.ts";
 import { inDoubtError, type Loss, lossOf, lostError, pendingReleaseError, unexpectedAnswerError } from "./errors.ts";
-import { CHECK_MS, type ClaimConfirmer, type ConfirmedClaim } from "./claim-confirmer.ts";
+import { CHECK_MS, type RequestConfirmer, type ConfirmedRequest } from "./request-confirmer.ts";
 
 /**
  * The log confirms a held lock again and again. Each confirmation is valid for a limited time. The
@@ -29,8 +29,8 @@ const WAS_RELEASED: Loss = { reason: null, why: "it was released" };
 const interruptedLocks = /* @__PURE__ */ sharedByCopies("interruptedLocks", new WeakSet<HeldLock>());
 
 /**
- * Tells the holder that its lock is lost, because its client closes. The log keeps the claim until the session ends, so
- * no other client gets the lock while the holder winds down.
+ * Tells the holder that its lock is lost, because its client closes. The log keeps the lock request until the session
+ * ends, so no other client gets the lock while the holder winds down.
  */
 export function interruptHolder(held: HeldLock): void {
   interruptedLocks.add(held);
@@ -51,11 +51,11 @@ export function interruptHolder(held: HeldLock): void {
  */
 export type HeldLockState = "held" | "jeopardy" | "lost" | "released";
 
-/** A claim that the log has granted, and how the client uses it. */
-export interface GrantedClaim {
+/** A lock request that the log has granted, and how the client uses it. */
+export interface GrantedRequest {
   /** Names of the acquired locks, sorted. */
   readonly names: readonly string[];
-  readonly claim: number;
+  readonly requestNumber: number;
   readonly token: number;
   /** The start of the first lease (lock rule 1). */
   readonly sentAt: LeaseTime;
@@ -63,7 +63,7 @@ export interface GrantedClaim {
   readonly delayMs: number;
   /** See `AcquireOptions.holdMsMax`. */
   readonly holdMsMax?: number;
-  /** The log ends the claim this long after a step that follows `sentAt` (lock rule 8). */
+  /** The log ends the lock request this long after a step that follows `sentAt` (lock rule 8). */
   readonly deadline?: Deadline | undefined;
   /** Upper bound on clock drift (`LockClientOptions.drift`). */
   readonly drift: number;
@@ -83,14 +83,14 @@ export interface GrantedClaim {
  * must remember the highest token of both, and refuse lower ones. `Fence` does this. For writes to
  * Quorate, use a transaction with the condition `compare.lockHeld`.
  */
-export class HeldLock implements ConfirmedClaim, AsyncClosable {
+export class HeldLock implements ConfirmedRequest, AsyncClosable {
   /** Names of the acquired locks, sorted. */
   readonly names: readonly string[];
   /** Fencing token: greater than the token of every earlier grant that conflicts with this one. */
   readonly token: number;
-  /** Number of the claim (the request for these locks), unique within its session. */
+  /** Number of the lock request, unique within its session. */
   readonly claim: number;
-  readonly #confirmer: ClaimConfirmer;
+  readonly #confirmer: RequestConfirmer;
   /** How long the holder may rely on one confirmation, in milliseconds of log time. */
   readonly #confirmationTtlMs: number;
   readonly #delayMs: number;
@@ -117,12 +117,12 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   #releasing: Promise<void> | null = null;
 
   /** @hidden Called by the lock client only; use `acquire` to get a lock. */
-  constructor(confirmer: ClaimConfirmer, granted: GrantedClaim) {
-    const { names, claim, token, sentAt, delayMs, holdMsMax = 0, deadline, drift } = granted;
+  constructor(confirmer: RequestConfirmer, granted: GrantedRequest) {
+    const { names, requestNumber, token, sentAt, delayMs, holdMsMax = 0, deadline, drift } = granted;
     const { clock, ttlMs } = confirmer.lease;
     this.#confirmer = confirmer;
     this.names = names;
-    this.claim = claim;
+    this.claim = requestNumber;
     this.token = token;
     this.#confirmationTtlMs = ttlMs;
     this.#delayMs = delayMs;
@@ -231,7 +231,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     }
   }
 
-  /** @hidden Called by the `ClaimConfirmer` with the log's answer to a request that was sent at `sent`. */
+  /** @hidden Called by the `RequestConfirmer` with the log's answer to a request that was sent at `sent`. */
   handleStatus(status: ClaimStatus, sent: LeaseTime, logTimeMs: number): void {
     // Check the clocks first. If the previous confirmation has expired in the meantime, the lock is
     // lost, and this answer must not restore it.
@@ -252,7 +252,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
   }
 
   /**
-   * Reads the clocks, and updates the state accordingly. Called by the `ClaimConfirmer`; other
+   * Reads the clocks, and updates the state accordingly. Called by the `RequestConfirmer`; other
    * callers read `state` instead.
    * @hidden
    */
@@ -302,7 +302,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     return lossOf(leasedRunsOf(this.#confirmer.caller).isClosing ? "lock-client-closing" : "lock-session-ended");
   }
 
-  /** While the session lives, only a deadline or a forced release ends a claim without its holder. */
+  /** While the session lives, only a deadline or a forced release ends a lock request without its holder. */
   #explainEndInLog(): Loss {
     if (this.#confirmer.isReplaced || this.#confirmer.lease.ended.aborted) return this.#explainSessionEnd();
     if (this.#holdLease !== null && !(this.#holdLease.remainingMs() > 0)) return this.#heldTooLong();
@@ -318,7 +318,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     return Math.min(this.#confirmer.lease.remainingMs(), this.#localLease.remainingMs());
   }
 
-  /** The time for which the log certainly keeps the claim, even if a step of the wall clock was a pause. */
+  /** The time for which the log certainly keeps the lock request, even if a step of the wall clock was a pause. */
   #certainMs(leaseLeftMs: number = this.#leaseLeftMs()): number {
     return Math.min(leaseLeftMs, this.#holdLease?.remainingMs() ?? Infinity);
   }
@@ -338,7 +338,7 @@ export class HeldLock implements ConfirmedClaim, AsyncClosable {
     this.#lastState = "lost";
     this.#lossController.abort(this.#lostError());
     // If the session is still alive, the log would keep the lock for this holder, which must not
-    // use it any more. So cancel the claim. The log then frees the lock without a lock delay, so
+    // use it any more. So cancel the lock request. The log then frees the lock without a lock delay, so
     // wait for this time here: requests that the holder has already sent may still arrive.
     if (!interruptedLocks.has(this)) this.#confirmer.withdraw(this.claim, this.#delayMs);
     this.#notifyListeners();

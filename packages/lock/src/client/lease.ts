@@ -2,29 +2,29 @@
  * Acquires, extends and releases leases: grants that belong to no session (lock rules 7 to 10).
  *
  * 1. The command `acquire` has a secret. If the locks are free, it returns the lease.
- * 2. Otherwise the claim waits in the session of this client, so it leaves the queue if the client dies.
+ * 2. Otherwise the lock request waits in the session of this client, so it leaves the queue if the client dies.
  * 3. After the grant, `collect` turns it into the lease.
  *
  * Invariants:
  * - The time for which a lease is valid counts from the sending of the command that has reported its deadline.
- * - If the caller gets no lease, and nobody else knows the secret, the claim leaves the log.
+ * - If the caller gets no lease, and nobody else knows the secret, the lock request leaves the log.
  * - With a `requestId`, a repetition of the request may be using the lease. So this client never releases it by itself.
  */
 import { type Clock, forwardAbort, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
 import { type Caller, type CallOptions, LocalLease, localLeaseMs } from "@quorate/machine";
 
-import type { Deadline } from "../machine/claim.ts";
+import type { Deadline } from "../machine/lock-request.ts";
 import { decodeResult, encodeCommand, type LeaseKey, type LockResult } from "../machine/command.ts";
 import { Cancellation } from "./cancellation.ts";
 import {
   type Acquisition,
   collectGrant,
-  createClaim,
-  type CreatedClaim,
+  createRequest,
+  type CreatedRequest,
   DEADLINE_ADDRESS,
-  watchClaim,
-  withdrawClaim,
-} from "./claim-request.ts";
+  watchRequest,
+  withdrawRequest,
+} from "./request-steps.ts";
 import { joinNames, lossOf, lostError, sessionEndedError, unexpectedAnswerError } from "./errors.ts";
 import { encodeLeaseId } from "./lease-id.ts";
 import type { Lease } from "./lock-client.ts";
@@ -63,30 +63,30 @@ export class Leases {
   async acquire(requested: LeaseAcquisition): Promise<Lease> {
     const calledMs = this.#clock.read().nowMs;
     const { deadline, wants, isRepeatable } = requested;
-    const anyClaim = { sequence: 0, secret: deadline.secret, locks: wants.map(({ lock }) => lock) };
+    const anyRequest = { sequence: 0, secret: deadline.secret, locks: wants.map(({ lock }) => lock) };
     let onReleased = (): void => undefined;
     const released = new Promise<void>((resolve) => (onReleased = resolve));
-    const releaseLease = (): Promise<void> => this.release(anyClaim, { timeoutMs: 0 }).then(onReleased);
+    const releaseLease = (): Promise<void> => this.release(anyRequest, { timeoutMs: 0 }).then(onReleased);
     const acquisition: LeaseAcquisition = isRepeatable ? requested : { ...requested, releaseLease };
     const cancellation = new Cancellation(acquisition);
     const diagnosis = new WaitDiagnosis(acquisition);
-    let created: CreatedClaim | null = null;
+    let created: CreatedRequest | null = null;
     let report: Report | null = null;
     try {
-      created = await createClaim(acquisition, diagnosis, cancellation);
+      created = await createRequest(acquisition, diagnosis, cancellation);
       if (created === null) throw await diagnosis.createError("at once (ifAvailable)");
       const { confirmer, result, sentAt } = created;
       confirmer.dequeuer.noteReply(sentAt.nowMs, "exact");
       if (result.kind === "claim") diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
       report = result.kind === "lease" ? { result, sentAt } : await waitForLease(acquisition, created, cancellation);
-      const key = { ...anyClaim, sequence: report.result.sequence };
+      const key = { ...anyRequest, sequence: report.result.sequence };
       let lease = this.#createLease(key, report, confirmer.lease.clock, calledMs);
       const usefulMs = localLeaseMs(deadline.ttlMs, this.#drift) / 2;
       for (let count = 0; count < REFRESHES_MAX && lease.remainingMs() <= usefulMs; count++)
         lease = await this.extend(key, 0, { timeoutMs: 0, signal: cancellation.signal }, calledMs);
       return lease;
     } catch (cause) {
-      if (created !== null) void withdrawClaim(acquisition, null);
+      if (created !== null) void withdrawRequest(acquisition, null);
       const error = await cancellation.errorToThrow(cause, diagnosis);
       if (!(cause instanceof QuorateError && error instanceof QuorateError)) throw error;
       const mayExist = cause.outcome === "unknown" || (report !== null && cause.code !== "LOCK_LOST");
@@ -143,14 +143,14 @@ export class Leases {
 
 async function waitForLease(
   acquisition: Acquisition,
-  created: CreatedClaim,
+  created: CreatedRequest,
   { signal, deadlineMs }: Cancellation,
 ): Promise<Report> {
   const { confirmer } = created;
-  const { claim, timeoutMs } = acquisition;
+  const { requestNumber, timeoutMs } = acquisition;
   const stop = new AbortController();
   const stopForwarding = forwardAbort([signal, confirmer.lease.ended], stop);
-  const waiter = timeoutMs > 0 ? confirmer.dequeuer.add(claim, deadlineMs, timeoutMs) : null;
+  const waiter = timeoutMs > 0 ? confirmer.dequeuer.add(requestNumber, deadlineMs, timeoutMs) : null;
   const collectLease = async (): Promise<Report | null> => {
     // In a long queue, each grant comes just before its waiter's deadline (lock rule 4). None of them would be used without the grace.
     const limitMs =
@@ -165,7 +165,7 @@ async function waitForLease(
     throw lostError(joinNames(acquisition), token, { reason: "lock-revoked", why });
   };
   try {
-    return await watchClaim(acquisition, created, waiter, stop.signal, collectLease);
+    return await watchRequest(acquisition, created, waiter, stop.signal, collectLease);
   } catch (error) {
     const isUnknown = error instanceof QuorateError && error.outcome === "unknown";
     throw confirmer.lease.ended.aborted && !isUnknown ? sessionEndedError(joinNames(acquisition), error) : error;

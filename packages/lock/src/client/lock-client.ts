@@ -87,7 +87,7 @@ export interface Lease {
 /** A lock with its holders and waiters, and the log time at which they were listed. */
 export interface LockListing extends DescribedLock {
   /**
-   * Log time of the listing. To find out how long a claim has waited or has held the lock, subtract
+   * Log time of the listing. To find out how long a lock request has waited or has held the lock, subtract
    * its `queuedAtMs` or `grantedAtMs` from this time.
    */
   readonly logTimeMs: number;

@@ -19,14 +19,14 @@ import {
   type SessionLease,
 } from "@quorate/machine";
 
-import type { LockMode, Want } from "../machine/claim.ts";
+import type { LockMode, Want } from "../machine/lock-request.ts";
 import { encodeCommand, type ForcedClaim, decodeResult } from "../machine/command.ts";
 import { LISTED_LOCKS_MAX, LOCK_NAME_LENGTH_MAX, PERMITS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { decodeAnswer, type AuditEntry, type LockAnswer, type LockQuery, encodeQuery } from "../machine/query.ts";
-import { ClaimConfirmer } from "./claim-confirmer.ts";
-import { acquireClaim, deadlineOfHold } from "./acquire.ts";
-import type { Acquisition } from "./claim-request.ts";
+import { RequestConfirmer } from "./request-confirmer.ts";
+import { acquireLocks, deadlineOfHold } from "./acquire.ts";
+import type { Acquisition } from "./request-steps.ts";
 import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
 import { closingError, unexpectedAnswerError } from "./errors.ts";
 import { type HeldLock, interruptHolder } from "./held-lock.ts";
@@ -67,10 +67,10 @@ export interface LockClientOptions {
 }
 
 /**
- * The last number that was given to a claim (a request for locks), per caller. All lock clients of
+ * The last number that was given to a lock request, per caller. All lock clients of
  * one caller share its session, so they must not reuse each other's numbers.
  */
-const claimNumbers = /* @__PURE__ */ new WeakMap<Caller, number>();
+const requestNumbers = /* @__PURE__ */ new WeakMap<Caller, number>();
 
 /**
  * Creates a lock client. Its locks belong to the session of `caller`, and are lost when that
@@ -90,7 +90,7 @@ class CallerLocks implements LockClient {
   readonly #drift: number;
   readonly #defaultTimeoutMs: number;
   readonly #owner: Uint8Array;
-  readonly #confirmers = new WeakMap<SessionLease, ClaimConfirmer>();
+  readonly #confirmers = new WeakMap<SessionLease, RequestConfirmer>();
   readonly #listings: SharedListings;
   readonly #runs: LeasedRuns;
   readonly #drawSecret: () => string;
@@ -217,7 +217,7 @@ class CallerLocks implements LockClient {
     options: AcquireOptions,
     ifBusy: Acquisition["ifBusy"],
   ): Promise<HeldLock | null> {
-    const held = await acquireClaim(this.#createAcquisition(names, options, ifBusy));
+    const held = await acquireLocks(this.#createAcquisition(names, options, ifBusy));
     if (held === null || !this.#runs.isClosing) return held;
     void this.#release(held);
     throw closingError(held.names.join(", "));
@@ -235,13 +235,13 @@ class CallerLocks implements LockClient {
     const { holdMsMax = 0 } = options;
     const wants = createWants(typeof names === "string" ? [names] : names, options);
     if (this.#runs.isClosing) throw closingError(wants.map((want) => want.lock).join(", "));
-    const claim = (claimNumbers.get(caller) ?? 0) + 1;
-    claimNumbers.set(caller, claim);
+    const requestNumber = (requestNumbers.get(caller) ?? 0) + 1;
+    requestNumbers.set(caller, requestNumber);
     return {
       caller,
       clock,
       getConfirmer: (lease) => this.#getConfirmer(lease),
-      claim,
+      requestNumber,
       wants,
       ifBusy,
       listings: this.#listings,
@@ -256,10 +256,10 @@ class CallerLocks implements LockClient {
     };
   }
 
-  #getConfirmer(lease: SessionLease): ClaimConfirmer {
+  #getConfirmer(lease: SessionLease): RequestConfirmer {
     let confirmer = this.#confirmers.get(lease);
     if (confirmer === undefined)
-      this.#confirmers.set(lease, (confirmer = new ClaimConfirmer(this.#caller, this.#clock, lease)));
+      this.#confirmers.set(lease, (confirmer = new RequestConfirmer(this.#caller, this.#clock, lease)));
     return confirmer;
   }
 
@@ -307,7 +307,7 @@ function chooseMode({ mode, shared = mode === "shared", permits }: AcquireOption
 }
 
 /**
- * Compares two names by UTF-16 code units. The state machine requires the locks of a claim in this
+ * Compares two names by UTF-16 code units. The state machine requires the locks of a lock request in this
  * order.
  */
 function compareCodeUnits(a: string, b: string): number {

@@ -3,12 +3,12 @@
  *
  * 1. The log answers that the lock is busy. Without that answer, the cluster is at fault.
  * 2. Shortly before the deadline, the client describes the locks. That needs the same right as acquiring them.
- *    A claim that is granted earlier costs no read, and waiters share their reads.
+ *    A lock request that is granted earlier costs no read, and waiters share their reads.
  * 3. At the deadline, the error waits briefly for that read. If it stays unanswered, the cluster has failed meanwhile.
  */
 import { type Clock, type Detail, errorWithReason, QuorateError, type Reason, REASONS } from "@quorate/base";
 
-import type { Want } from "../machine/claim.ts";
+import type { Want } from "../machine/lock-request.ts";
 import { type Blocker, findBlocker } from "./blocker.ts";
 import type { SharedListings } from "./shared-listings.ts";
 
@@ -17,9 +17,9 @@ const LEAD_MS = 500;
 /** The error comes at most this long after the deadline. */
 const GRACE_MS = 200;
 
-export interface DiagnosedClaim {
+export interface DiagnosedRequest {
   readonly clock: Clock;
-  readonly claim: number;
+  readonly requestNumber: number;
   /** The locks to acquire, sorted by name. */
   readonly wants: readonly Want[];
   readonly timeoutMs: number;
@@ -30,21 +30,21 @@ export interface DiagnosedClaim {
 type Finding = Blocker | "busy" | "unanswered";
 
 export class WaitDiagnosis {
-  readonly #claim: DiagnosedClaim;
+  readonly #request: DiagnosedRequest;
   readonly #deadlineMs: number;
   #busy: { readonly session: number; readonly atMs: number; readonly logTimeMs: number } | null = null;
   #reading: Promise<Finding> | null = null;
   /** Cancels the timer, or the read that it has started. */
   #cancel: (() => void) | null = null;
 
-  constructor(claim: DiagnosedClaim) {
-    this.#claim = claim;
-    this.#deadlineMs = claim.timeoutMs === 0 ? Infinity : claim.clock.nowMs() + claim.timeoutMs;
+  constructor(request: DiagnosedRequest) {
+    this.#request = request;
+    this.#deadlineMs = request.timeoutMs === 0 ? Infinity : request.clock.nowMs() + request.timeoutMs;
   }
 
-  /** The log has queued the claim of this session, or has refused one that must not wait. */
+  /** The log has queued the lock request of this session, or has refused one that must not wait. */
   noteBusy(session: number, logTimeMs: number): void {
-    const { clock, timeoutMs } = this.#claim;
+    const { clock, timeoutMs } = this.#request;
     this.#busy = { session, atMs: clock.nowMs(), logTimeMs };
     if (this.#deadlineMs === Infinity) return;
     this.#cancel?.();
@@ -59,7 +59,7 @@ export class WaitDiagnosis {
   /** @param limit - follows the words "not granted". */
   async createError(limit: string, cause?: unknown): Promise<QuorateError> {
     const finding = await this.#find();
-    const lock = this.#claim.wants.map((want) => want.lock).join(", ");
+    const lock = this.#request.wants.map((want) => want.lock).join(", ");
     const { reason, text, detail } = explain(finding, this.#estimateLogTimeMs());
     const message = `Acquiring ${lock}: not granted ${limit}, because ${REASONS[reason].words}. ${text}`;
     return errorWithReason(reason, message, { lock, ...detail }, cause);
@@ -67,12 +67,12 @@ export class WaitDiagnosis {
 
   /** A read reports the time of the last entry, which is old if the log is idle. */
   #estimateLogTimeMs(): number {
-    return this.#busy === null ? 0 : this.#busy.logTimeMs + this.#claim.clock.nowMs() - this.#busy.atMs;
+    return this.#busy === null ? 0 : this.#busy.logTimeMs + this.#request.clock.nowMs() - this.#busy.atMs;
   }
 
   async #find(): Promise<Finding> {
     if (this.#busy === null) return "unanswered";
-    const { clock } = this.#claim;
+    const { clock } = this.#request;
     const wasJustBusy = clock.nowMs() - this.#busy.atMs < LEAD_MS;
     const reading = (this.#reading ??= this.#read(this.#busy.session));
     const finding = await new Promise<Finding>((resolve) => {
@@ -84,21 +84,21 @@ export class WaitDiagnosis {
 
   /** Never rejects: the failure of this read must not replace the error that it explains. */
   async #read(session: number): Promise<Finding> {
-    const { clock, wants, claim, listings } = this.#claim;
+    const { clock, wants, requestNumber, listings } = this.#request;
     const controller = new AbortController();
     this.#cancel?.();
     this.#cancel = () => controller.abort();
-    // A read from before the claim could blame a holder that it never waited for.
+    // A read from before the lock request could blame a holder that it never waited for.
     const afterMs = Math.max(this.#busy!.atMs, clock.nowMs() - LEAD_MS);
     try {
       const found = await Promise.all(
         wants.map(async (want) =>
-          findBlocker(want, await listings.get(want.lock, afterMs, controller.signal), session, claim),
+          findBlocker(want, await listings.get(want.lock, afterMs, controller.signal), session, requestNumber),
         ),
       );
       const blockers = found.filter((each) => each !== null);
       const held = blockers.filter(({ holder }) => holder !== undefined);
-      // Without a blocker, the log has granted the claim, but its confirmation has not arrived.
+      // Without a blocker, the log has granted the lock request, but its confirmation has not arrived.
       return held.find(({ isSelf }) => isSelf) ?? held[0] ?? blockers[0] ?? "unanswered";
     } catch (error) {
       return error instanceof QuorateError && error.code === "DENIED" ? "busy" : "unanswered";

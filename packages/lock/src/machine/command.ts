@@ -17,30 +17,31 @@ import {
   type Versions,
 } from "@quorate/base";
 
-import type { Deadline, LockMode, Want } from "./claim.ts";
+import type { Deadline, LockMode, Want } from "./lock-request.ts";
 import {
   SESSION_TTL_MS_MAX,
-  CONFIRMED_CLAIMS_MAX,
+  CONFIRMED_REQUESTS_MAX,
   DELAY_MS_MAX,
-  FORCED_CLAIMS_MAX,
+  FORCED_REQUESTS_MAX,
   LEASE_TTL_MS_MAX,
   LOCK_NAME_LENGTH_MAX,
   PERMITS_MAX,
   REASON_LENGTH_MAX,
   VALUE_BYTES_MAX,
-  LOCKS_PER_CLAIM_MAX,
+  LOCKS_PER_REQUEST_MAX,
 } from "./limits.ts";
 import { checkStatus, type ClaimStatus, decodeStatus, encodeStatus } from "./status.ts";
 
 /**
- * Commands of the lock machine. `claim` is the number that the client gave to a claim, that is, to
- * a request for locks. Within a session, the client must use each number for one claim only.
+ * Commands of the lock machine. `claim` is the number that the client gave to a lock request.
+ * Within a session, the client must use each number for one lock request only.
  */
 export type LockCommand =
   /**
-   * Adds a claim to the queues of its locks. With `wait` false, the claim is granted immediately or
-   * not created. If the claim already exists, the command returns its status. With a `deadline`, it also does what
-   * `collect` does. If a claim with its secret exists, it is a repetition of that claim's request (lock rule 10).
+   * Adds a lock request to the queues of its locks. With `wait` false, the lock request is granted immediately or
+   * not created. If the lock request already exists, the command returns its status. With a `deadline`, it also does
+   * what `collect` does. If a lock request with its secret exists, the command repeats the one that created it
+   * (lock rule 10).
    */
   | {
       readonly kind: "acquire";
@@ -55,27 +56,30 @@ export type LockCommand =
       readonly delayMs: number;
       /**
        * Time to live of the client's session, in milliseconds. The client may rely on a
-       * confirmation by the log for at most this time. The log no longer confirms a revoked claim,
-       * so the claim ends at most `sessionTtlMs` after its revocation.
+       * confirmation by the log for at most this time. The log no longer confirms a revoked lock request,
+       * so the request ends at most `sessionTtlMs` after its revocation.
        */
       readonly sessionTtlMs: number;
       readonly value: Uint8Array;
       readonly deadline?: Deadline | undefined;
     }
-  /** Starts the deadline of a held claim, or starts it again. Returns the claim's status, or the lease that it has become. */
+  /**
+   * Starts the deadline of a held lock request, or starts it again. Returns the request's status, or the lease that it has
+   * become.
+   */
   | { readonly kind: "collect"; readonly claim: number }
   /** Moves the deadline of a lease to at least `ttlMs` from now. 0 stands for the time to live that it was requested with. */
   | { readonly kind: "extend"; readonly lease: LeaseKey; readonly ttlMs: number }
   /** Releases a lease. */
   | { readonly kind: "release-lease"; readonly lease: LeaseKey }
-  /** Cancels a waiting claim. Releases it if it was granted in the meantime. */
+  /** Cancels a waiting lock request. Releases it if it was granted in the meantime. */
   | { readonly kind: "cancel"; readonly claim: number }
-  /** Cancels those of the claims that still wait, and then returns the status of all, as `confirm` does. */
+  /** Cancels those of the lock requests that still wait, and then returns the status of all, as `confirm` does. */
   | { readonly kind: "dequeue"; readonly claims: readonly number[] }
-  /** Releases a held claim. Does nothing unless this session holds the claim under this token. */
+  /** Releases a held lock request. Does nothing unless this session holds the request under this token. */
   | { readonly kind: "release"; readonly claim: number; readonly token: number }
   /**
-   * Returns the status of claims. If a claim is `held`, the client may rely on it for a limited
+   * Returns the status of lock requests. If a request is `held`, the client may rely on it for a limited
    * time: the time to live of its session, less clock drift. This time starts when the client sends
    * the command.
    */
@@ -97,7 +101,10 @@ export type LockCommand =
 
 /** What the id of a lease contains. A command concerns a lease only if all fields match (lock rule 9). */
 export interface LeaseKey {
-  /** `Claim.sequence`. A requester that gives up before it knows that number releases with 0, which matches any claim. */
+  /**
+   * `LockRequest.sequence`. A requester that gives up before it knows that number releases with 0, which matches any lock
+   * request.
+   */
   readonly sequence: number;
   readonly secret: string;
   /** Sorted. A node checks the sender's rights by them. */
@@ -107,11 +114,11 @@ export interface LeaseKey {
 /**
  * Why an acquire command was refused.
  * - `no-session`: the session does not exist or has ended.
- * - `claim-in-use`: the session has another claim with this number.
+ * - `claim-in-use`: the session has another lock request with this number.
  * - `permits-differ`: the semaphore is in use with a different size.
- * - `locks-max`: `LOCKS_MAX` or `CLAIMS_MAX` is reached.
+ * - `locks-max`: `LOCKS_MAX` or `REQUESTS_MAX` is reached.
  * - `waiters-max`, `claims-per-session-max`, `leases-max`: the limit of that name in `limits.ts` is reached.
- * - `secret-in-use`: a claim with this secret has other terms.
+ * - `secret-in-use`: a request with this secret has other terms.
  */
 export type LockRefusal =
   | "no-session"
@@ -123,14 +130,14 @@ export type LockRefusal =
   | "leases-max"
   | "secret-in-use";
 
-/** A claim that a forced release revoked or removed. */
+/** A lock request that a forced release revoked or removed. */
 export interface ForcedClaim {
   readonly session: number;
   readonly claim: number;
   readonly token: number;
   /**
    * Log time at which the holder loses the lock at the latest. By then, all confirmations that the
-   * log sent to the holder have expired. 0 means that the claim was removed immediately.
+   * log sent to the holder have expired. 0 means that the lock request was removed immediately.
    */
   readonly endsAtMs: number;
 }
@@ -198,7 +205,7 @@ const checkWant: Check<readonly [string, number, number, number]> = (value) => {
 };
 
 const checkWants: Check<readonly (readonly [string, number, number, number])[]> = (value) => {
-  const wants = expectList(value, LOCKS_PER_CLAIM_MAX).map(checkWant);
+  const wants = expectList(value, LOCKS_PER_REQUEST_MAX).map(checkWant);
   if (wants.length === 0) throw new TypeError("a claim for no lock");
   for (let index = 1; index < wants.length; index++) {
     if (!(wants[index - 1]![0] < wants[index]![0]))
@@ -215,7 +222,7 @@ const checkSecret: Check<string> = (value) => {
 
 export type DeadlineTuple = readonly [ttlMs: number, secret: string];
 
-/** `holdMsMax` has no upper limit, because its claim ends with its session. */
+/** `holdMsMax` has no upper limit, because its lock request ends with its session. */
 export const checkDeadline: Check<DeadlineTuple> = (value) => {
   const [ttlMs, secret] = checkTuple(checkId, checkText(32))(value);
   return secret === "" ? [ttlMs, secret] : [checkInt(1, LEASE_TTL_MS_MAX)(ttlMs), checkSecret(secret)];
@@ -226,7 +233,7 @@ type LeaseKeyTuple = readonly [sequence: number, secret: string, locks: readonly
 export const checkLeaseKey: Check<LeaseKeyTuple> = checkTuple(
   checkCount,
   checkSecret,
-  checkList(checkLockName, LOCKS_PER_CLAIM_MAX),
+  checkList(checkLockName, LOCKS_PER_REQUEST_MAX),
 );
 
 export function encodeLeaseKey({ sequence, secret, locks }: LeaseKey): LeaseKeyTuple {
@@ -250,10 +257,10 @@ const commandTuples = tupleCodec(
     ),
     2: checkTuple(checkOneOf(2), checkId),
     3: checkTuple(checkOneOf(3), checkId, checkId),
-    4: checkTuple(checkOneOf(4), checkList(checkId, CONFIRMED_CLAIMS_MAX)),
+    4: checkTuple(checkOneOf(4), checkList(checkId, CONFIRMED_REQUESTS_MAX)),
     5: checkTuple(checkOneOf(5), checkLockName, checkCount, checkBoolean, checkText(REASON_LENGTH_MAX)),
     6: checkTuple(checkOneOf(6), checkId, checkId, checkBytes(VALUE_BYTES_MAX)),
-    7: checkTuple(checkOneOf(7), checkList(checkId, CONFIRMED_CLAIMS_MAX)),
+    7: checkTuple(checkOneOf(7), checkList(checkId, CONFIRMED_REQUESTS_MAX)),
     8: checkTuple(
       checkOneOf(8),
       checkId,
@@ -270,7 +277,7 @@ const commandTuples = tupleCodec(
   }),
 );
 
-/** Encodes the locks of a claim as tuples, for commands and images. */
+/** Encodes the locks of a lock request as tuples, for commands and images. */
 export function encodeWants(wants: readonly Want[]): readonly (readonly [string, number, number, number])[] {
   return wants.map((want) => [want.lock, MODES.indexOf(want.mode), want.permits, want.permitsMax]);
 }
@@ -287,7 +294,7 @@ export function decodeWants(value: unknown): readonly Want[] {
 
 /** The first version of the machine that has the command `dequeue`. */
 export const DEQUEUES_SINCE = 3;
-/** The first version of the machine whose claims can have deadlines. */
+/** The first version of the machine whose lock requests can have deadlines. */
 export const DEADLINES_SINCE = 4;
 
 export const lockCommandVersions: Versions<LockCommand, "lock"> = /* @__PURE__ */ commandVersions<
@@ -384,8 +391,8 @@ const resultTuples = tupleCodec(
     3: checkTuple(checkOneOf(3), checkInt(0, REFUSALS.length - 1)),
     4: checkTuple(checkOneOf(4), checkInt(0, STATES_BEFORE_CANCEL.length - 1)),
     5: checkTuple(checkOneOf(5), checkBoolean),
-    6: checkTuple(checkOneOf(6), checkCount, checkList(checkStatus, CONFIRMED_CLAIMS_MAX)),
-    7: checkTuple(checkOneOf(7), checkList(checkTuple(checkId, checkId, checkId, checkLogTime), FORCED_CLAIMS_MAX)),
+    6: checkTuple(checkOneOf(6), checkCount, checkList(checkStatus, CONFIRMED_REQUESTS_MAX)),
+    7: checkTuple(checkOneOf(7), checkList(checkTuple(checkId, checkId, checkId, checkLogTime), FORCED_REQUESTS_MAX)),
     8: checkTuple(checkOneOf(8), checkBoolean),
     9: checkTuple(checkOneOf(9), checkInt(0, LEASE_STATES.length - 1), checkCount, checkCount, checkLogTime),
   }),

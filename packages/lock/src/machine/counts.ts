@@ -7,7 +7,7 @@
  */
 import type { At } from "@quorate/machine";
 
-import type { Claim, Want } from "./claim.ts";
+import type { LockRequest, Want } from "./lock-request.ts";
 
 /** Inclusive upper bounds of the buckets of waits. */
 export const LOCK_WAIT_BOUNDS_MS: readonly number[] = [
@@ -62,16 +62,16 @@ export class LockCounter {
     this.#totals = totals;
   }
 
-  countWait(claim: Claim, outcome: WaitOutcome, at: At): void {
-    if (!this.#totals.admit(this, claim.wants, at)) return;
-    const waitedMs = at.logTimeMs - claim.queuedAtMs;
+  countWait(request: LockRequest, outcome: WaitOutcome, at: At): void {
+    if (!this.#totals.admit(this, request.wants, at)) return;
+    const waitedMs = at.logTimeMs - request.queuedAtMs;
     const bucket = LOCK_WAIT_BOUNDS_MS.findIndex((boundMs) => waitedMs <= boundMs);
     const waits = this.#totals.waits[outcome];
     waits.counts[bucket === -1 ? LOCK_WAIT_BOUNDS_MS.length : bucket]! += 1;
     waits.sumMs += waitedMs;
   }
 
-  countLoss({ wants }: Claim, cause: LossCause, at: At): void {
+  countLoss({ wants }: LockRequest, cause: LossCause, at: At): void {
     if (this.#totals.admit(this, wants, at)) this.#totals.lost[cause] += wants.length;
   }
 

@@ -1,31 +1,31 @@
-import { isLease } from "./claim.ts";
-import type { ClaimTable } from "./claim-table.ts";
+import { isLease } from "./lock-request.ts";
+import type { LockRequestTable } from "./request-table.ts";
 import { DESCRIBED_VALUE_BYTES_MAX, LOCK_LIMITS } from "./limits.ts";
 import type { DescribedClaim, DescribedLock } from "./query.ts";
 import { findWant } from "./status.ts";
 
 /** Describes one lock. A free lock has no occupants and no waiters. */
-export function describeLock(table: ClaimTable, name: string): DescribedLock {
+export function describeLock(table: LockRequestTable, name: string): DescribedLock {
   const lock = table.locks.get(name);
   if (lock === undefined) {
     return { name, permitsMax: 0, occupants: [], occupantCount: 0, waiters: [], waiterCount: 0 };
   }
   // Sort, so that all replicas return the same order. Usually, `occupants` is in the order of the
-  // grants. But after a restore from a snapshot, it is in the order in which the claims were
+  // grants. But after a restore from a snapshot, it is in the order in which the lock requests were
   // created.
-  const occupants = [...lock.occupants].map((sequence) => table.getClaim(sequence));
+  const occupants = [...lock.occupants].map((sequence) => table.getRequest(sequence));
   occupants.sort((a, b) => a.token - b.token || a.sequence - b.sequence);
   const waiters: DescribedClaim[] = [];
   for (const sequence of lock.waiting) {
     if (waiters.length === LOCK_LIMITS.described.value) break;
-    waiters.push(describeClaim(table, name, sequence));
+    waiters.push(describeRequest(table, name, sequence));
   }
   return {
     name,
     permitsMax: lock.permitsMax,
     occupants: occupants
       .slice(0, LOCK_LIMITS.described.value)
-      .map((claim) => describeClaim(table, name, claim.sequence)),
+      .map((request) => describeRequest(table, name, request.sequence)),
     occupantCount: lock.occupants.size,
     waiters,
     waiterCount: lock.waiting.size,
@@ -34,7 +34,7 @@ export function describeLock(table: ClaimTable, name: string): DescribedLock {
 
 /** Returns one page of the locks that are not free, sorted by name. */
 export function listLocks(
-  table: ClaimTable,
+  table: LockRequestTable,
   prefix: string,
   after: string,
   limit: number,
@@ -56,11 +56,11 @@ export function listLocks(
   return { locks: names.slice(0, limit).map((name) => describeLock(table, name)), more: names.length > limit };
 }
 
-function describeClaim(table: ClaimTable, lock: string, sequence: number): DescribedClaim {
-  const claim = table.getClaim(sequence);
-  const { session, id, state, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs } = claim;
-  const { mode, permits } = findWant(claim, lock);
-  const value = claim.value.subarray(0, DESCRIBED_VALUE_BYTES_MAX);
-  const owner = { session, claim: id, ...(isLease(claim) ? { isLease: true as const } : {}) };
+function describeRequest(table: LockRequestTable, lock: string, sequence: number): DescribedClaim {
+  const request = table.getRequest(sequence);
+  const { session, id, state, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs } = request;
+  const { mode, permits } = findWant(request, lock);
+  const value = request.value.subarray(0, DESCRIBED_VALUE_BYTES_MAX);
+  const owner = { session, claim: id, ...(isLease(request) ? { isLease: true as const } : {}) };
   return { ...owner, state, mode, permits, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs, value };
 }

@@ -1,5 +1,5 @@
-import type { Claim } from "./claim.ts";
-import type { ClaimTable } from "./claim-table.ts";
+import type { LockRequest } from "./lock-request.ts";
+import type { LockRequestTable } from "./request-table.ts";
 
 /**
  * The leader of an election, and the value that it publishes.
@@ -25,13 +25,17 @@ export interface Leader {
  * Returns the holder of `lock`, or null if there is none. Of several holders of a shared lock,
  * returns the one that has held it longest.
  */
-export function findLeader(table: ClaimTable, lock: string): Leader | null {
-  let leader: Claim | null = null;
+export function findLeader(table: LockRequestTable, lock: string): Leader | null {
+  let leader: LockRequest | null = null;
   for (const sequence of table.locks.get(lock)?.occupants ?? []) {
-    const claim = table.getClaim(sequence);
-    if (claim.state === "lost") continue;
-    if (leader === null || claim.token < leader.token || (claim.token === leader.token && sequence < leader.sequence)) {
-      leader = claim;
+    const request = table.getRequest(sequence);
+    if (request.state === "lost") continue;
+    if (
+      leader === null ||
+      request.token < leader.token ||
+      (request.token === leader.token && sequence < leader.sequence)
+    ) {
+      leader = request;
     }
   }
   if (leader === null) return null;

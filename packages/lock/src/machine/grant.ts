@@ -1,13 +1,13 @@
 import type { At, MachineContext } from "@quorate/machine";
 
-import type { Claim, Want } from "./claim.ts";
-import type { ClaimTable } from "./claim-table.ts";
+import type { LockRequest, Want } from "./lock-request.ts";
+import type { LockRequestTable } from "./request-table.ts";
 
 /**
- * Whether a new claim could be granted immediately: all its locks have room, and nobody waits for
+ * Whether a new lock request could be granted immediately: all its locks have room, and nobody waits for
  * them.
  */
-export function isFree(table: ClaimTable, wants: readonly Want[]): boolean {
+export function isFree(table: LockRequestTable, wants: readonly Want[]): boolean {
   return wants.every((want) => {
     const lock = table.locks.get(want.lock);
     return lock === undefined || (lock.waiting.size === 0 && lock.hasRoomFor(want));
@@ -23,48 +23,48 @@ export function isPaused({ locksFromMs = 0 }: MachineContext, wants: readonly Wa
 }
 
 /**
- * Grants all waiting claims that can be granted now, after the holders or queues of `locks` have
+ * Grants all waiting lock requests that can be granted now, after the holders or queues of `locks` have
  * changed.
  *
- * A claim gets all its locks at once. It must be first in the queue of each of them, and each of
+ * A request gets all its locks at once. It must be first in the queue of each of them, and each of
  * them must have room for it.
  *
- * Claims never deadlock with each other. All queues are in log order, so the oldest waiting claim
- * is first in all of its queues. It waits only for claims that were already granted.
+ * Requests never deadlock with each other. All queues are in log order, so the oldest waiting request
+ * is first in all of its queues. It waits only for requests that were already granted.
  *
- * The result does not depend on the order in which the locks are checked. If two waiting claims
+ * The result does not depend on the order in which the locks are checked. If two waiting requests
  * conflict, they want the same lock, and only one of them is first in its queue.
  *
- * A waiting claim of an ended session is removed and not granted, because nobody would use the
+ * A waiting request of an ended session is removed and not granted, because nobody would use the
  * lock. The deadline of `holdMsMax` starts here, and that of a lease only when it is collected.
  */
-export function grantWaiting(table: ClaimTable, locks: readonly string[], context: MachineContext, at: At): void {
+export function grantWaiting(table: LockRequestTable, locks: readonly string[], context: MachineContext, at: At): void {
   const locksToCheck = [...locks];
   for (let name = locksToCheck.pop(); name !== undefined; name = locksToCheck.pop()) {
-    for (let claim = findFirstWaiting(table, name); claim !== null; claim = findFirstWaiting(table, name)) {
-      if (!context.sessionLives(claim.session)) {
-        table.remove(claim);
-        table.counter?.countWait(claim, "abandoned", at);
-      } else if (isFirstAndFits(table, claim) && !isPaused(context, claim.wants, at)) {
-        const endsAtMs = claim.deadline?.secret === "" ? at.logTimeMs + claim.deadline.ttlMs : 0;
-        table.replace({ ...claim, state: "held", token: at.revision, grantedAtMs: at.logTimeMs, endsAtMs });
-        table.counter?.countWait(claim, "granted", at);
+    for (let request = findFirstWaiting(table, name); request !== null; request = findFirstWaiting(table, name)) {
+      if (!context.sessionLives(request.session)) {
+        table.remove(request);
+        table.counter?.countWait(request, "abandoned", at);
+      } else if (isFirstAndFits(table, request) && !isPaused(context, request.wants, at)) {
+        const endsAtMs = request.deadline?.secret === "" ? at.logTimeMs + request.deadline.ttlMs : 0;
+        table.replace({ ...request, state: "held", token: at.revision, grantedAtMs: at.logTimeMs, endsAtMs });
+        table.counter?.countWait(request, "granted", at);
       } else {
         break;
       }
-      for (const want of claim.wants) if (want.lock !== name) locksToCheck.push(want.lock);
+      for (const want of request.wants) if (want.lock !== name) locksToCheck.push(want.lock);
     }
   }
 }
 
-function findFirstWaiting(table: ClaimTable, name: string): Claim | null {
+function findFirstWaiting(table: LockRequestTable, name: string): LockRequest | null {
   const sequence = table.locks.get(name)?.firstWaiting() ?? 0;
-  return sequence === 0 ? null : table.getClaim(sequence);
+  return sequence === 0 ? null : table.getRequest(sequence);
 }
 
-function isFirstAndFits(table: ClaimTable, claim: Claim): boolean {
-  return claim.wants.every((want) => {
+function isFirstAndFits(table: LockRequestTable, request: LockRequest): boolean {
+  return request.wants.every((want) => {
     const lock = table.locks.get(want.lock)!;
-    return lock.firstWaiting() === claim.sequence && lock.hasRoomFor(want);
+    return lock.firstWaiting() === request.sequence && lock.hasRoomFor(want);
   });
 }

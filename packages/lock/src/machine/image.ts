@@ -1,7 +1,7 @@
 import { checkBytes, checkInt, checkKinds, checkOneOf, checkTuple, QuorateError, tupleCodec } from "@quorate/base";
 import { type Image, recordImage, recordRestore, type Restore } from "@quorate/machine";
 
-import type { Claim, ClaimState } from "./claim.ts";
+import type { LockRequest, ClaimState } from "./lock-request.ts";
 import { checkCount, checkDeadline, checkId, checkLogTime, decodeWants, encodeWants } from "./command.ts";
 import { VALUE_BYTES_MAX } from "./limits.ts";
 import { type AuditEntry, decodeAudit, encodeAudit, checkAudit } from "./query.ts";
@@ -10,10 +10,11 @@ const STATES: readonly ClaimState[] = ["queued", "held", "revoked", "lost"];
 
 /**
  * An image contains the state of the lock machine as records. The first record has the number of
- * claims and the number of audit entries. Then come the claims by ascending `sequence`, and the
+ * lock requests and the number of audit entries. Then come the requests by ascending `sequence`, and the
  * audit entries, oldest first.
  *
- * From version 4 on, the deadline of a claim follows its record. If there are leases, the last record has the revision of the image.
+ * From version 4 on, the deadline of a request follows its record. If there are leases, the last record has the revision of the
+ * image.
  */
 const recordCodec = tupleCodec(
   checkKinds({
@@ -43,7 +44,7 @@ const recordCodec = tupleCodec(
 /** The state that an image contains. Locks, queues and indexes are derived from it. */
 export interface LockMachineState {
   /** In ascending order of their sequence. */
-  readonly claims: readonly Claim[];
+  readonly requests: readonly LockRequest[];
   /** Oldest first. */
   readonly audit: readonly AuditEntry[];
   /** The revision of the log when the image was made; absent if there are no leases. */
@@ -52,45 +53,46 @@ export interface LockMachineState {
 
 /**
  * Creates an image of the state. The two lists are read later, so the caller must pass copies that
- * it does not change. The claims and audit entries in them need not be copied, because they are
+ * it does not change. The lock requests and audit entries in them need not be copied, because they are
  * immutable.
  */
 export function lockImage(state: LockMachineState): Image {
   return recordImage(encodeRecords(state));
 }
 
-function* encodeRecords({ claims, audit, revision }: LockMachineState): Generator<Uint8Array> {
-  yield recordCodec.encode([1, claims.length, audit.length]);
-  for (const claim of claims) {
-    yield recordCodec.encode(encodeClaim(claim));
-    if (claim.deadline !== undefined) yield recordCodec.encode([4, [claim.deadline.ttlMs, claim.deadline.secret]]);
+function* encodeRecords({ requests, audit, revision }: LockMachineState): Generator<Uint8Array> {
+  yield recordCodec.encode([1, requests.length, audit.length]);
+  for (const request of requests) {
+    yield recordCodec.encode(encodeRequest(request));
+    if (request.deadline !== undefined)
+      yield recordCodec.encode([4, [request.deadline.ttlMs, request.deadline.secret]]);
   }
   for (const entry of audit) yield recordCodec.encode([3, encodeAudit(entry)]);
   if (revision !== undefined) yield recordCodec.encode([5, revision]);
 }
 
-type ClaimTuple = Extract<ReturnType<typeof recordCodec.decode>, { 0: 2 }>;
+type RequestTuple = Extract<ReturnType<typeof recordCodec.decode>, { 0: 2 }>;
 
-function encodeClaim(claim: Claim): ClaimTuple {
+function encodeRequest(request: LockRequest): RequestTuple {
   return [
     2,
-    claim.sequence,
-    claim.session,
-    claim.id,
-    encodeWants(claim.wants),
-    STATES.indexOf(claim.state),
-    claim.token,
-    claim.delayMs,
-    claim.sessionTtlMs,
-    claim.value,
-    claim.valueRevision,
-    claim.queuedAtMs,
-    claim.grantedAtMs,
-    claim.endsAtMs,
+    request.sequence,
+    request.session,
+    request.id,
+    encodeWants(request.wants),
+    STATES.indexOf(request.state),
+    request.token,
+    request.delayMs,
+    request.sessionTtlMs,
+    request.value,
+    request.valueRevision,
+    request.queuedAtMs,
+    request.grantedAtMs,
+    request.endsAtMs,
   ];
 }
 
-function decodeClaim(tuple: ClaimTuple): Claim {
+function decodeRequest(tuple: RequestTuple): LockRequest {
   const [
     ,
     sequence,
@@ -130,28 +132,29 @@ function decodeClaim(tuple: ClaimTuple): Claim {
  * @throws QuorateError `LOG_CORRUPT` if the image is incomplete.
  */
 export function lockRestore<M>(make: (state: LockMachineState) => M): Restore<M> {
-  let counts: readonly [claims: number, audit: number] | null = null;
-  const claims: Claim[] = [];
+  let counts: readonly [requests: number, audit: number] | null = null;
+  const requests: LockRequest[] = [];
   const audit: AuditEntry[] = [];
   let revision: number | undefined;
   return recordRestore(
     (bytes) => {
       const tuple = recordCodec.decode(bytes);
       if (tuple[0] === 1) counts = [tuple[1], tuple[2]];
-      else if (tuple[0] === 2) claims.push(decodeClaim(tuple));
+      else if (tuple[0] === 2) requests.push(decodeRequest(tuple));
       else if (tuple[0] === 3) audit.push(decodeAudit(tuple[1]));
-      else if (tuple[0] === 4) claims.push({ ...claims.pop()!, deadline: { ttlMs: tuple[1][0], secret: tuple[1][1] } });
+      else if (tuple[0] === 4)
+        requests.push({ ...requests.pop()!, deadline: { ttlMs: tuple[1][0], secret: tuple[1][1] } });
       else revision = tuple[1];
     },
     () => {
-      if (counts === null || counts[0] !== claims.length || counts[1] !== audit.length) {
+      if (counts === null || counts[0] !== requests.length || counts[1] !== audit.length) {
         throw new QuorateError(
           "LOG_CORRUPT",
           "not-applied",
-          `Restoring the locks: ${claims.length} claims and ${audit.length} audit entries came, but not all, or not as many as the image says. Fetch it again.`,
+          `Restoring the locks: ${requests.length} claims and ${audit.length} audit entries came, but not all, or not as many as the image says. Fetch it again.`,
         );
       }
-      return make({ claims, audit, revision });
+      return make({ requests, audit, revision });
     },
   );
 }

@@ -1,39 +1,39 @@
-import type { Claim, Want } from "./claim.ts";
+import type { LockRequest, Want } from "./lock-request.ts";
 
 /**
- * One lock: the claims that occupy it, and the queue of those that wait for it.
+ * One lock: the lock requests that occupy it, and the queue of those that wait for it.
  *
- * Invariants, kept by `ClaimTable` and `grantWaiting`:
- * - The occupying claims are compatible: one exclusive claim, or only shared ones, or permits whose
+ * Invariants, kept by `LockRequestTable` and `grantWaiting`:
+ * - The occupying requests are compatible: one exclusive request, or only shared ones, or permits whose
  *   sum is at most `permitsMax`.
- * - Waiting claims are in `sequence` order, and only the first may be granted. No claim overtakes
+ * - Waiting requests are in `sequence` order, and only the first may be granted. No request overtakes
  *   another, so none starves.
- * - A claim for several locks waits in the queue of each. Once it is first in all of these queues
+ * - A request for several locks waits in the queue of each. Once it is first in all of these queues
  *   and all of its locks have room for it, it is granted in the same step.
  */
 export class LockQueue {
   readonly name: string;
   /**
-   * Sequence numbers of the claims that occupy the lock: they are held or revoked, or they are lost
+   * Sequence numbers of the lock requests that occupy the lock: they are held or revoked, or they are lost
    * and still in their lock delay.
    */
   readonly occupants: Set<number> = new Set();
-  /** The lost claims that still occupy the lock, by sequence, and how each of them uses it. */
+  /** The lost lock requests that still occupy the lock, by sequence, and how each of them uses it. */
   readonly lost: Map<number, Want> = new Map();
-  /** Sequences of the waiting claims, in log order. */
+  /** Sequences of the waiting lock requests, in log order. */
   readonly waiting: Set<number> = new Set();
   /**
-   * Number of holders by fencing token. Shared claims that are granted in the same step have the same
+   * Number of holders by fencing token. Shared lock requests that are granted in the same step have the same
    * token. Without this index, each check of a token would have to search all occupants.
    */
   readonly #holderCounts: Map<number, number> = new Map();
-  /** Size of the semaphore; 0 if no claim has or wants permits. */
+  /** Size of the semaphore; 0 if no lock request has or wants permits. */
   permitsMax = 0;
-  /** Number of claims that share the lock, and number of permits that are taken. */
+  /** Number of lock requests that share the lock, and number of permits that are taken. */
   #sharedCount = 0;
   #permitsTaken = 0;
-  /** Number of claims for permits, including waiting ones. */
-  #permitClaimCount = 0;
+  /** Number of lock requests for permits, including waiting ones. */
+  #permitRequestCount = 0;
 
   constructor(name: string) {
     this.name = name;
@@ -44,7 +44,7 @@ export class LockQueue {
   }
 
   /**
-   * Whether `want` assumes the same semaphore size as the existing claims. Always true if `want` is
+   * Whether `want` assumes the same semaphore size as the existing lock requests. Always true if `want` is
    * not for permits.
    */
   hasSameSemaphoreSize(want: Want): boolean {
@@ -56,7 +56,7 @@ export class LockQueue {
     return this.#hasRoom(want, this.occupants.size, this.#sharedCount, this.#permitsTaken);
   }
 
-  /** Whether the lock will have room for `want` once the delays of all lost claims have ended. */
+  /** Whether the lock will have room for `want` once the delays of all lost lock requests have ended. */
   hasRoomAfterDelays(want: Want): boolean {
     let sharedCount = this.#sharedCount;
     let permitsTaken = this.#permitsTaken;
@@ -78,61 +78,61 @@ export class LockQueue {
     }
   }
 
-  /** Whether a claim holds the lock under `token`. Lost claims no longer hold it. */
+  /** Whether a lock request holds the lock under `token`. Lost requests no longer hold it. */
   isHeldUnder(token: number): boolean {
     return this.#holderCounts.has(token);
   }
 
-  /** Returns the sequence of the claim that has waited longest; 0 if none waits. */
+  /** Returns the sequence of the lock request that has waited longest; 0 if none waits. */
   firstWaiting(): number {
     for (const sequence of this.waiting) return sequence;
     return 0;
   }
 
-  enqueue(claim: Claim, want: Want): void {
-    this.waiting.add(claim.sequence);
-    this.#changePermitClaimCount(want, 1);
+  enqueue(request: LockRequest, want: Want): void {
+    this.waiting.add(request.sequence);
+    this.#changePermitRequestCount(want, 1);
   }
 
-  /** Removes a waiting claim that was not granted. */
-  dequeue(claim: Claim, want: Want): void {
-    this.waiting.delete(claim.sequence);
-    this.#changePermitClaimCount(want, -1);
+  /** Removes a waiting lock request that was not granted. */
+  dequeue(request: LockRequest, want: Want): void {
+    this.waiting.delete(request.sequence);
+    this.#changePermitRequestCount(want, -1);
   }
 
-  /** Adds a claim to the occupants, and removes it from the queue if it waited there. */
-  occupy(claim: Claim, want: Want): void {
-    if (!this.waiting.delete(claim.sequence)) this.#changePermitClaimCount(want, 1);
-    this.occupants.add(claim.sequence);
-    if (claim.state === "lost") this.lost.set(claim.sequence, want);
-    else this.#holderCounts.set(claim.token, (this.#holderCounts.get(claim.token) ?? 0) + 1);
+  /** Adds a lock request to the occupants, and removes it from the queue if it waited there. */
+  occupy(request: LockRequest, want: Want): void {
+    if (!this.waiting.delete(request.sequence)) this.#changePermitRequestCount(want, 1);
+    this.occupants.add(request.sequence);
+    if (request.state === "lost") this.lost.set(request.sequence, want);
+    else this.#holderCounts.set(request.token, (this.#holderCounts.get(request.token) ?? 0) + 1);
     if (want.mode === "shared") this.#sharedCount += 1;
     this.#permitsTaken += want.permits;
   }
 
   /** Must be called when a holder becomes lost. It still occupies the lock. */
-  loseHolder(claim: Claim, want: Want): void {
-    this.#removeHolder(claim);
-    this.lost.set(claim.sequence, want);
+  loseHolder(request: LockRequest, want: Want): void {
+    this.#removeHolder(request);
+    this.lost.set(request.sequence, want);
   }
 
-  #removeHolder({ token }: Claim): void {
+  #removeHolder({ token }: LockRequest): void {
     const count = this.#holderCounts.get(token)!;
     if (count === 1) this.#holderCounts.delete(token);
     else this.#holderCounts.set(token, count - 1);
   }
 
-  vacate(claim: Claim, want: Want): void {
-    this.occupants.delete(claim.sequence);
-    if (!this.lost.delete(claim.sequence)) this.#removeHolder(claim);
+  vacate(request: LockRequest, want: Want): void {
+    this.occupants.delete(request.sequence);
+    if (!this.lost.delete(request.sequence)) this.#removeHolder(request);
     if (want.mode === "shared") this.#sharedCount -= 1;
     this.#permitsTaken -= want.permits;
-    this.#changePermitClaimCount(want, -1);
+    this.#changePermitRequestCount(want, -1);
   }
 
-  #changePermitClaimCount(want: Want, change: 1 | -1): void {
+  #changePermitRequestCount(want: Want, change: 1 | -1): void {
     if (want.mode !== "permits") return;
-    this.#permitClaimCount += change;
-    this.permitsMax = this.#permitClaimCount === 0 ? 0 : want.permitsMax;
+    this.#permitRequestCount += change;
+    this.permitsMax = this.#permitRequestCount === 0 ? 0 : want.permitsMax;
   }
 }

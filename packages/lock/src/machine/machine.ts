@@ -10,8 +10,8 @@ import type {
   Watcher,
 } from "@quorate/machine";
 
-import { type Claim, isHeld, isLease, LEASE_CLAIM, type Want } from "./claim.ts";
-import { ClaimTable } from "./claim-table.ts";
+import { type LockRequest, isHeld, isLease, LEASE_REQUEST_NUMBER, type Want } from "./lock-request.ts";
+import { LockRequestTable } from "./request-table.ts";
 import {
   commandCodec,
   DEADLINES_SINCE,
@@ -41,7 +41,7 @@ import {
   queryCodec,
   watchCodec,
 } from "./query.ts";
-import { findDelayEndMs, getClaimStatus } from "./status.ts";
+import { findDelayEndMs, getRequestStatus } from "./status.ts";
 import { Watches } from "./watches.ts";
 
 /** Types of the lock machine's commands, results, queries and events. */
@@ -60,24 +60,24 @@ export const LOCK_MACHINE = "lock";
  * Version of the whole state machine: its commands, its behaviour and its image format.
  *
  * - 1: The first version.
- * - 2: `CLAIMS_MAX` limits the claims of all sessions.
+ * - 2: `REQUESTS_MAX` limits the lock requests of all sessions.
  * - 3: The command `dequeue`.
  * - 4: Deadlines and leases.
  */
 const LOCK_VERSION = 4;
-/** The first version in which `CLAIMS_MAX` applies. */
-const LIMITS_CLAIMS_SINCE = 2;
+/** The first version in which `REQUESTS_MAX` applies. */
+const LIMITS_REQUESTS_SINCE = 2;
 
 /**
  * The lock service as a replicated state machine.
  *
  * Invariants after every step:
- * 1. The claims that occupy a lock are compatible (`LockQueue`). This includes lost claims during
+ * 1. The lock requests that occupy a lock are compatible (`LockQueue`). This includes lost requests during
  *    their lock delay.
  * 2. The fencing token of a grant is the revision of its step. So it is greater than the token of
  *    every earlier grant that conflicts with it.
- * 3. Every claim that can be granted has been granted (`grantWaiting`).
- * 4. No claim of an ended session is granted.
+ * 3. Every request that can be granted has been granted (`grantWaiting`).
+ * 4. No request of an ended session is granted.
  */
 export const lockMachine: MachineDefinition<LockShape> = {
   name: LOCK_MACHINE,
@@ -93,7 +93,7 @@ export const lockMachine: MachineDefinition<LockShape> = {
     watch: watchCodec,
     event: eventCodec,
   },
-  create: (context) => new LockMachine(context, { claims: [], audit: [] }),
+  create: (context) => new LockMachine(context, { requests: [], audit: [] }),
   restore: (context, version) => restoreMachine(context, version),
   lockKeeper: (machine): LockKeeper => {
     if (!(machine instanceof LockMachine))
@@ -106,7 +106,7 @@ export const lockMachine: MachineDefinition<LockShape> = {
 export function countingLockMachine(counts: LockCounts): MachineDefinition<LockShape> {
   return {
     ...lockMachine,
-    create: (context) => new LockMachine(context, { claims: [], audit: [] }, counts),
+    create: (context) => new LockMachine(context, { requests: [], audit: [] }, counts),
     restore: (context, version) => restoreMachine(context, version, counts),
   };
 }
@@ -132,7 +132,7 @@ type Acquire = Extract<LockCommand, { kind: "acquire" }>;
 
 class LockMachine implements StateMachine<LockShape>, LockKeeper {
   readonly #context: MachineContext;
-  readonly #table: ClaimTable;
+  readonly #table: LockRequestTable;
   readonly #audit: AuditEntry[];
   readonly #watches: Watches;
   readonly #imageRevision: number | undefined;
@@ -140,8 +140,8 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   constructor(context: MachineContext, state: LockMachineState, counts?: LockCounts) {
     this.#context = context;
     this.#watches = new Watches(() => this.#table);
-    this.#table = new ClaimTable((claim) => this.#watches.wakeWatchersOf(claim));
-    for (const claim of state.claims) this.#table.add(claim);
+    this.#table = new LockRequestTable((request) => this.#watches.wakeWatchersOf(request));
+    for (const request of state.requests) this.#table.add(request);
     if (counts !== undefined) this.#table.counter = new LockCounter(counts);
     this.#audit = [...state.audit];
     this.#imageRevision = state.revision;
@@ -161,26 +161,26 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       case "acquire":
         return this.#acquire(command, at);
       case "collect": {
-        const claim = this.#table.find(at.session, command.claim);
-        return claim === null ? this.#claimResult(at.session, command.claim) : collect(this.#table, claim, at);
+        const request = this.#table.find(at.session, command.claim);
+        return request === null ? this.#requestResult(at.session, command.claim) : collect(this.#table, request, at);
       }
       case "extend":
         return extendLease(this.#table, command.lease, command.ttlMs, at);
       case "release-lease": {
-        const claim = findByKey(this.#table, command.lease);
-        if (claim !== null) this.#releaseClaim(claim, at);
-        return { kind: "released", released: claim !== null };
+        const request = findByKey(this.#table, command.lease);
+        if (request !== null) this.#releaseRequest(request, at);
+        return { kind: "released", released: request !== null };
       }
       case "cancel": {
-        const claim = this.#table.find(at.session, command.claim);
-        if (claim === null) return { kind: "cancelled", was: "none" };
-        this.#releaseClaim(claim, at);
-        return { kind: "cancelled", was: claim.state === "queued" ? "queued" : "held" };
+        const request = this.#table.find(at.session, command.claim);
+        if (request === null) return { kind: "cancelled", was: "none" };
+        this.#releaseRequest(request, at);
+        return { kind: "cancelled", was: request.state === "queued" ? "queued" : "held" };
       }
       case "release": {
-        const claim = this.#findHeldClaim(at.session, command.claim, command.token);
-        if (claim !== null) this.#releaseClaim(claim, at);
-        return { kind: "released", released: claim !== null };
+        const request = this.#findHeldRequest(at.session, command.claim, command.token);
+        if (request !== null) this.#releaseRequest(request, at);
+        return { kind: "released", released: request !== null };
       }
       case "confirm":
         return this.#confirm(command.claims, at);
@@ -190,9 +190,9 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       case "force":
         return this.#forceRelease(command, at);
       case "proclaim": {
-        const claim = this.#findHeldClaim(at.session, command.claim, command.token);
-        if (claim !== null) this.#table.replace({ ...claim, value: command.value, valueRevision: at.revision });
-        return { kind: "proclaimed", proclaimed: claim !== null };
+        const request = this.#findHeldRequest(at.session, command.claim, command.token);
+        if (request !== null) this.#table.replace({ ...request, value: command.value, valueRevision: at.revision });
+        return { kind: "proclaimed", proclaimed: request !== null };
       }
     }
   }
@@ -204,24 +204,24 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   advance(at: At): void {
     const changedLocks = (this.#context.locksFromMs || Infinity) <= at.logTimeMs ? [...this.#table.locks.keys()] : [];
     for (const sequence of this.#table.endTimes.findEnded(at.logTimeMs)) {
-      const claim = this.#table.getClaim(sequence);
-      if (claim.state === "held") this.#table.counter?.countLoss(claim, "expired", at);
-      if (claim.state === "lost") this.#removeClaim(claim, changedLocks);
-      else this.#loseClaim(claim, at, changedLocks);
+      const request = this.#table.getRequest(sequence);
+      if (request.state === "held") this.#table.counter?.countLoss(request, "expired", at);
+      if (request.state === "lost") this.#removeRequest(request, changedLocks);
+      else this.#loseRequest(request, at, changedLocks);
     }
     grantWaiting(this.#table, changedLocks, this.#context, at);
   }
 
   sessionEnded(session: number, at: At): void {
     const changedLocks: string[] = [];
-    for (const claim of this.#table.listClaims(session)) {
-      this.#countSessionEnd(claim, at);
+    for (const request of this.#table.listRequests(session)) {
+      this.#countSessionEnd(request, at);
       // If several sessions end in one step, this method is called for each of them. If
       // `sessionLives` still returned true for this session during an earlier call, that call may
-      // have granted this claim in the same step. No client has seen that grant. So the claim needs
+      // have granted this lock request in the same step. No client has seen that grant. So the request needs
       // no lock delay, and the next holder may get the same token.
-      if (isHeld(claim) && claim.token !== at.revision) this.#loseClaim(claim, at, changedLocks);
-      else this.#removeClaim(claim, changedLocks);
+      if (isHeld(request) && request.token !== at.revision) this.#loseRequest(request, at, changedLocks);
+      else this.#removeRequest(request, changedLocks);
     }
     grantWaiting(this.#table, changedLocks, this.#context, at);
   }
@@ -250,7 +250,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       case "validate":
         return { kind: "validate", held: this.holdsLock(query.lock, query.token) };
       case "claim":
-        return { kind: "claim", status: getClaimStatus(table, query.session, query.claim) };
+        return { kind: "claim", status: getRequestStatus(table, query.session, query.claim) };
       case "leader":
         return { kind: "leader", leader: findLeader(table, query.lock) };
       case "audit":
@@ -264,11 +264,11 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
 
   image(): Image {
     const revision = this.#table.leasedNameCount > 0 ? this.#context.position?.revision : undefined;
-    return lockImage({ claims: [...this.#table.claims.values()], audit: [...this.#audit], revision });
+    return lockImage({ requests: [...this.#table.requests.values()], audit: [...this.#audit], revision });
   }
 
   /**
-   * Whether a claim holds `lock` under `token`. Also true for a revoked claim: after a forced
+   * Whether a lock request holds `lock` under `token`. Also true for a revoked request: after a forced
    * release, the holder may still rely on the lock for some time, and nobody else gets it.
    */
   holdsLock(lock: string, token: number): boolean {
@@ -280,7 +280,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     const { claim: id, wants, wait, delayMs, sessionTtlMs, value, deadline } = command;
     const existing = table.find(at.session, id);
     if (existing !== null && hasTermsOf(existing, command)) return collect(table, existing, at);
-    if (existing !== null || (id === LEASE_CLAIM && at.version >= DEADLINES_SINCE))
+    if (existing !== null || (id === LEASE_REQUEST_NUMBER && at.version >= DEADLINES_SINCE))
       return { kind: "refused", reason: "claim-in-use" };
     const first = deadline === undefined ? null : table.findBySecret(deadline.secret);
     if (first !== null) return this.#repeat(first, command, at);
@@ -316,11 +316,14 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       endsAtMs: 0,
       deadline,
     });
-    return collect(table, table.getClaim(at.revision), at);
+    return collect(table, table.getRequest(at.revision), at);
   }
 
-  /** The repeated request for a lease gets the claim of the first one, with its place in the queue (lock rule 10). */
-  #repeat(first: Claim, command: Acquire, at: At): LockResult {
+  /**
+   * A repeated `acquire` for a lease gets the lock request of the first one, with its place in the queue (lock rule
+   * 10).
+   */
+  #repeat(first: LockRequest, command: Acquire, at: At): LockResult {
     const table = this.#table;
     if (!hasTermsOf(first, command) || first.delayMs !== command.delayMs)
       return { kind: "refused", reason: "secret-in-use" };
@@ -330,36 +333,38 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       if (reason !== null) return { kind: "refused", reason };
       table.replace({ ...first, session: at.session, id: command.claim, sessionTtlMs: command.sessionTtlMs });
     }
-    return collect(table, table.getClaim(first.sequence), at);
+    return collect(table, table.getRequest(first.sequence), at);
   }
 
   #confirm(ids: readonly number[], { session }: At): LockResult {
-    // A client may name one claim many times, and a lock may have many holders. So find each status
+    // A client may name one lock request many times, and a lock may have many holders. So find each status
     // only once.
-    const statuses = new Map([...new Set(ids)].map((id) => [id, getClaimStatus(this.#table, session, id)]));
+    const statuses = new Map([...new Set(ids)].map((id) => [id, getRequestStatus(this.#table, session, id)]));
     return { kind: "confirmed", session, statuses: ids.map((id) => statuses.get(id)!) };
   }
 
   #dequeue(ids: readonly number[], at: At): void {
     const changedLocks: string[] = [];
     for (const id of ids) {
-      const claim = this.#table.find(at.session, id);
-      if (claim?.state !== "queued") continue;
-      this.#table.counter?.countWait(claim, "abandoned", at);
-      this.#removeClaim(claim, changedLocks);
+      const request = this.#table.find(at.session, id);
+      if (request?.state !== "queued") continue;
+      this.#table.counter?.countWait(request, "abandoned", at);
+      this.#removeRequest(request, changedLocks);
     }
     grantWaiting(this.#table, changedLocks, this.#context, at);
   }
 
   #findSessionRefusal(at: At): LockRefusal | null {
     if (at.session === 0 || !this.#context.sessionLives(at.session)) return "no-session";
-    return this.#table.countClaims(at.session) >= LOCK_LIMITS.claimsPerSession.value ? "claims-per-session-max" : null;
+    return this.#table.countRequests(at.session) >= LOCK_LIMITS.requestsPerSession.value
+      ? "claims-per-session-max"
+      : null;
   }
 
   #findRefusal({ wants, deadline }: Acquire, at: At): LockRefusal | null {
     const table = this.#table;
     if (deadline?.secret && table.leasedNameCount + wants.length > LOCK_LIMITS.leases.value) return "leases-max";
-    if (at.version >= LIMITS_CLAIMS_SINCE && table.claims.size >= LOCK_LIMITS.claims.value) return "locks-max";
+    if (at.version >= LIMITS_REQUESTS_SINCE && table.requests.size >= LOCK_LIMITS.requests.value) return "locks-max";
     let lockCount = table.locks.size;
     for (const want of wants) {
       const lock = table.locks.get(want.lock);
@@ -371,26 +376,26 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
 
   #forceRelease(command: Extract<LockCommand, { kind: "force" }>, at: At): LockResult {
     const { lock, token, now, reason } = command;
-    const claims: ForcedClaim[] = [];
-    const forcedClaims: (readonly [number, number])[] = [];
+    const requests: ForcedClaim[] = [];
+    const forcedRequests: (readonly [number, number])[] = [];
     const changedLocks: string[] = [];
     for (const sequence of [...(this.#table.locks.get(lock)?.occupants ?? [])].sort((a, b) => a - b)) {
-      const claim = this.#table.getClaim(sequence);
-      if (claim.state === "lost" ? !now || token !== 0 : token !== 0 && claim.token !== token) continue;
-      if (claims.length === LOCK_LIMITS.forced.value) break;
-      if (claim.state === "held") this.#table.counter?.countLoss(claim, "forced", at);
-      const revoked = claim.state === "held" ? asRevoked(claim, at.logTimeMs) : claim;
-      if (now) this.#removeClaim(claim, changedLocks);
-      else if (revoked !== claim) this.#table.replace(revoked);
-      claims.push({
-        session: claim.session,
-        claim: claim.id,
-        token: claim.token,
+      const request = this.#table.getRequest(sequence);
+      if (request.state === "lost" ? !now || token !== 0 : token !== 0 && request.token !== token) continue;
+      if (requests.length === LOCK_LIMITS.forced.value) break;
+      if (request.state === "held") this.#table.counter?.countLoss(request, "forced", at);
+      const revoked = request.state === "held" ? asRevoked(request, at.logTimeMs) : request;
+      if (now) this.#removeRequest(request, changedLocks);
+      else if (revoked !== request) this.#table.replace(revoked);
+      requests.push({
+        session: request.session,
+        claim: request.id,
+        token: request.token,
         endsAtMs: now ? 0 : revoked.endsAtMs,
       });
-      forcedClaims.push([claim.session, claim.token]);
+      forcedRequests.push([request.session, request.token]);
     }
-    if (forcedClaims.length > 0) {
+    if (forcedRequests.length > 0) {
       this.#audit.push({
         revision: at.revision,
         logTimeMs: at.logTimeMs,
@@ -398,58 +403,58 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
         session: at.session,
         now,
         reason,
-        taken: forcedClaims,
+        taken: forcedRequests,
       });
       if (this.#audit.length > LOCK_LIMITS.audit.value) this.#audit.shift();
     }
     grantWaiting(this.#table, changedLocks, this.#context, at);
-    return { kind: "forced", claims };
+    return { kind: "forced", claims: requests };
   }
 
-  /** A revoked claim was already counted as forced. */
-  #countSessionEnd(claim: Claim, at: At): void {
+  /** A revoked lock request was already counted as forced. */
+  #countSessionEnd(request: LockRequest, at: At): void {
     const { counter } = this.#table;
     const hasExpired = at.revision === this.#context.expiryRevision;
-    if (claim.state === "queued") counter?.countWait(claim, "abandoned", at);
-    else if (claim.state === "held") counter?.countLoss(claim, hasExpired ? "expired" : "closed", at);
+    if (request.state === "queued") counter?.countWait(request, "abandoned", at);
+    else if (request.state === "held") counter?.countLoss(request, hasExpired ? "expired" : "closed", at);
   }
 
-  #claimResult(session: number, id: number): LockResult {
-    return { kind: "claim", session, status: getClaimStatus(this.#table, session, id) };
+  #requestResult(session: number, id: number): LockResult {
+    return { kind: "claim", session, status: getRequestStatus(this.#table, session, id) };
   }
 
-  #findHeldClaim(session: number, id: number, token: number): Claim | null {
-    const claim = this.#table.find(session, id);
-    return claim !== null && isHeld(claim) && claim.token === token ? claim : null;
+  #findHeldRequest(session: number, id: number, token: number): LockRequest | null {
+    const request = this.#table.find(session, id);
+    return request !== null && isHeld(request) && request.token === token ? request : null;
   }
 
-  #releaseClaim(claim: Claim, at: At): void {
-    if (claim.state === "queued") this.#table.counter?.countWait(claim, "abandoned", at);
+  #releaseRequest(request: LockRequest, at: At): void {
+    if (request.state === "queued") this.#table.counter?.countWait(request, "abandoned", at);
     const changedLocks: string[] = [];
-    this.#removeClaim(claim, changedLocks);
+    this.#removeRequest(request, changedLocks);
     grantWaiting(this.#table, changedLocks, this.#context, at);
   }
 
-  /** Removes a claim without a lock delay. */
-  #removeClaim(claim: Claim, changedLocks: string[]): void {
-    this.#table.remove(claim);
-    for (const want of claim.wants) changedLocks.push(want.lock);
+  /** Removes a lock request without a lock delay. */
+  #removeRequest(request: LockRequest, changedLocks: string[]): void {
+    this.#table.remove(request);
+    for (const want of request.wants) changedLocks.push(want.lock);
   }
 
   /**
-   * Ends a held claim whose owner did not release it. Starts the lock delay of the claim, or
-   * removes the claim if it has no lock delay.
+   * Ends a held lock request whose owner did not release it. Starts the lock delay of the request, or
+   * removes the request if it has no lock delay.
    */
-  #loseClaim(claim: Claim, at: At, changedLocks: string[]): void {
-    const lostClaim = asLost(claim, at.logTimeMs);
-    if (lostClaim === null) this.#removeClaim(claim, changedLocks);
-    else this.#table.replace(lostClaim);
+  #loseRequest(request: LockRequest, at: At, changedLocks: string[]): void {
+    const lostRequest = asLost(request, at.logTimeMs);
+    if (lostRequest === null) this.#removeRequest(request, changedLocks);
+    else this.#table.replace(lostRequest);
   }
 }
 
-function hasTermsOf(claim: Claim, { wants, deadline }: Acquire): boolean {
-  const hasSameDeadline = claim.deadline?.ttlMs === deadline?.ttlMs && claim.deadline?.secret === deadline?.secret;
-  return hasSameDeadline && areSameWants(claim.wants, wants);
+function hasTermsOf(request: LockRequest, { wants, deadline }: Acquire): boolean {
+  const hasSameDeadline = request.deadline?.ttlMs === deadline?.ttlMs && request.deadline?.secret === deadline?.secret;
+  return hasSameDeadline && areSameWants(request.wants, wants);
 }
 
 function areSameWants(a: readonly Want[], b: readonly Want[]): boolean {

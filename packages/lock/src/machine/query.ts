@@ -13,12 +13,12 @@ import {
   tupleCodec,
 } from "@quorate/base";
 
-import { type ClaimState, LEASE_CLAIM, type LockMode } from "./claim.ts";
+import { type ClaimState, LEASE_REQUEST_NUMBER, type LockMode } from "./lock-request.ts";
 import { checkCount, checkId, checkLockName, checkLogTime } from "./command.ts";
 import type { Leader } from "./election.ts";
 import {
   AUDIT_ENTRIES_MAX,
-  DESCRIBED_CLAIMS_MAX,
+  DESCRIBED_REQUESTS_MAX,
   DESCRIBED_VALUE_BYTES_MAX,
   LISTED_LOCKS_MAX,
   LOCK_NAME_LENGTH_MAX,
@@ -28,14 +28,14 @@ import {
 import { checkStatus, type ClaimStatus, decodeStatus, encodeStatus } from "./status.ts";
 
 /**
- * One claim for a lock, as `describe` and `list` show it. Times are log times: subtract them from
+ * One request for a lock, as `describe` and `list` show it. Times are log times: subtract them from
  * the `logTimeMs` of the reply to get ages.
  */
 export interface DescribedClaim {
   /** For a lease, a number that no session and no other lease has. */
   readonly session: number;
   readonly claim: number;
-  /** Present if the claim is a lease. While a request for a lease waits, it belongs to its session. */
+  /** Present if the lock request is a lease. While a request for a lease waits, it belongs to its session. */
   readonly isLease?: true;
   readonly state: ClaimState;
   readonly mode: LockMode;
@@ -62,10 +62,10 @@ export interface DescribedLock {
   readonly name: string;
   /** Size of the semaphore; 0 for other locks. */
   readonly permitsMax: number;
-  /** Claims that are held, revoked or lost, oldest first; at most 16. */
+  /** Lock requests that are held, revoked or lost, oldest first; at most 16. */
   readonly occupants: readonly DescribedClaim[];
   readonly occupantCount: number;
-  /** Waiting claims in queue order; at most 16. */
+  /** Waiting lock requests in queue order; at most 16. */
   readonly waiters: readonly DescribedClaim[];
   readonly waiterCount: number;
 }
@@ -109,7 +109,7 @@ export type LockAnswer =
   | { readonly kind: "audit"; readonly entries: readonly AuditEntry[] };
 
 /**
- * What can be watched: a claim, or the leader of a lock. A watch first reports the current state,
+ * What can be watched: a lock request, or the leader of a lock. A watch first reports the current state,
  * and then its changes. It may skip a state that lasts only briefly.
  */
 export type LockWatch =
@@ -208,9 +208,9 @@ type LockTuple = readonly [string, number, readonly DescribedTuple[], number, re
 const checkLock: Check<LockTuple> = checkTuple(
   checkLockName,
   checkCount,
-  checkList(checkDescribed, DESCRIBED_CLAIMS_MAX),
+  checkList(checkDescribed, DESCRIBED_REQUESTS_MAX),
   checkCount,
-  checkList(checkDescribed, DESCRIBED_CLAIMS_MAX),
+  checkList(checkDescribed, DESCRIBED_REQUESTS_MAX),
   checkCount,
 );
 type LeaderTuple = readonly [number, number, Uint8Array, number, number];
@@ -237,19 +237,19 @@ export const checkAudit: Check<AuditTuple> = checkTuple(
   checkList(checkTuple(checkId, checkId), Number.MAX_SAFE_INTEGER),
 );
 
-function encodeDescribedClaim(claim: DescribedClaim): DescribedTuple {
-  const { session, claim: id, permits, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs, value } = claim;
-  const state = STATES.indexOf(claim.state);
-  const mode = MODES.indexOf(claim.mode);
+function encodeDescribedRequest(request: DescribedClaim): DescribedTuple {
+  const { session, claim: id, permits, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs, value } = request;
+  const state = STATES.indexOf(request.state);
+  const mode = MODES.indexOf(request.mode);
   return [session, id, state, mode, permits, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs, value];
 }
 
-function decodeDescribedClaim(tuple: DescribedTuple): DescribedClaim {
+function decodeDescribedRequest(tuple: DescribedTuple): DescribedClaim {
   const [session, claim, state, mode, permits, token, queuedAtMs, grantedAtMs, endsAtMs, sessionTtlMs, value] = tuple;
   return {
     session,
     claim,
-    ...(claim === LEASE_CLAIM ? { isLease: true } : {}),
+    ...(claim === LEASE_REQUEST_NUMBER ? { isLease: true } : {}),
     state: STATES[state]!,
     mode: MODES[mode]!,
     permits,
@@ -267,9 +267,9 @@ function encodeLock(lock: DescribedLock): LockTuple {
   return [
     name,
     permitsMax,
-    occupants.map(encodeDescribedClaim),
+    occupants.map(encodeDescribedRequest),
     occupantCount,
-    waiters.map(encodeDescribedClaim),
+    waiters.map(encodeDescribedRequest),
     waiterCount,
   ];
 }
@@ -278,9 +278,9 @@ function decodeLock([name, permitsMax, occupants, occupantCount, waiters, waiter
   return {
     name,
     permitsMax,
-    occupants: occupants.map(decodeDescribedClaim),
+    occupants: occupants.map(decodeDescribedRequest),
     occupantCount,
-    waiters: waiters.map(decodeDescribedClaim),
+    waiters: waiters.map(decodeDescribedRequest),
     waiterCount,
   };
 }
@@ -369,7 +369,7 @@ export function encodeWatch(watch: LockWatch): Uint8Array {
 }
 
 /** False also for a request that is invalid, which the machine refuses with the reason. */
-export function isClaimWatch(bytes: Uint8Array): boolean {
+export function isLockRequestWatch(bytes: Uint8Array): boolean {
   try {
     return decodeWatch(bytes).kind === "claim";
   } catch {

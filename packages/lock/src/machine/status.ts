@@ -1,22 +1,22 @@
 import { type Check, checkInt, checkNumber, checkTuple } from "@quorate/base";
 
-import type { Claim, Want } from "./claim.ts";
-import type { ClaimTable } from "./claim-table.ts";
+import type { LockRequest, Want } from "./lock-request.ts";
+import type { LockRequestTable } from "./request-table.ts";
 
 /**
- * Status of a claim, as reported to its owner. `ClaimState` explains `queued`, `held` and
+ * Status of a lock request, as reported to its owner. `ClaimState` explains `queued`, `held` and
  * `revoked`.
- * - `delayed`: the claim waits only because earlier holders disappeared without releasing its
+ * - `delayed`: the request waits only because earlier holders disappeared without releasing its
  *   locks. These locks stay closed until `untilMs`, the end of the lock delay.
- * - `none`: the log has no such claim. It never existed, was released, cancelled or removed by
+ * - `none`: the log has no such request. It never existed, was released, cancelled or removed by
  *   force, or its session has ended.
  */
 export interface ClaimStatus {
   readonly claim: number;
   readonly state: "none" | "queued" | "delayed" | "held" | "revoked";
-  /** Fencing token; 0 while the claim is not held. */
+  /** Fencing token; 0 while the lock request is not held. */
   readonly token: number;
-  /** Log time at which the state `delayed` or `revoked` ends, or the deadline of a held claim; otherwise 0. */
+  /** Log time at which the state `delayed` or `revoked` ends, or the deadline of a held lock request; otherwise 0. */
   readonly untilMs: number;
 }
 
@@ -42,22 +42,23 @@ export function decodeStatus([claim, state, token, untilMs]: StatusTuple): Claim
   return { claim, state: STATES[state]!, token, untilMs };
 }
 
-/** Returns the status of the claim `id` of `session`. */
-export function getClaimStatus(table: ClaimTable, session: number, id: number): ClaimStatus {
-  const claim = table.find(session, id);
-  if (claim === null || claim.state === "lost") return { claim: id, state: "none", token: 0, untilMs: 0 };
-  if (claim.state !== "queued") return { claim: id, state: claim.state, token: claim.token, untilMs: claim.endsAtMs };
-  const untilMs = findDelayEndMs(table, claim.wants, claim.sequence);
+/** Returns the status of the lock request `id` of `session`. */
+export function getRequestStatus(table: LockRequestTable, session: number, id: number): ClaimStatus {
+  const request = table.find(session, id);
+  if (request === null || request.state === "lost") return { claim: id, state: "none", token: 0, untilMs: 0 };
+  if (request.state !== "queued")
+    return { claim: id, state: request.state, token: request.token, untilMs: request.endsAtMs };
+  const untilMs = findDelayEndMs(table, request.wants, request.sequence);
   return { claim: id, state: untilMs === 0 ? "queued" : "delayed", token: 0, untilMs };
 }
 
 /**
- * Returns the log time at which all lock delays that block a claim have ended. Returns 0 if
- * anything else blocks the claim too, or if nothing blocks it.
+ * Returns the log time at which all lock delays that block a lock request have ended. Returns 0 if
+ * anything else blocks the request too, or if nothing blocks it.
  *
- * @param sequence - sequence of the claim; Infinity if it is not queued yet.
+ * @param sequence - sequence of the request; Infinity if it is not queued yet.
  */
-export function findDelayEndMs(table: ClaimTable, wants: readonly Want[], sequence: number): number {
+export function findDelayEndMs(table: LockRequestTable, wants: readonly Want[], sequence: number): number {
   let untilMs = 0;
   for (const want of wants) {
     const lock = table.locks.get(want.lock);
@@ -66,14 +67,15 @@ export function findDelayEndMs(table: ClaimTable, wants: readonly Want[], sequen
     if (first !== 0 && first !== sequence) return 0;
     if (lock.hasRoomFor(want)) continue;
     if (!lock.hasRoomAfterDelays(want)) return 0;
-    for (const lost of lock.lost.keys()) untilMs = Math.max(untilMs, table.getClaim(lost).endsAtMs);
+    for (const lost of lock.lost.keys()) untilMs = Math.max(untilMs, table.getRequest(lost).endsAtMs);
   }
   return untilMs;
 }
 
-/** Returns how `claim` uses `lock`. Throws if the claim is not for this lock. */
-export function findWant(claim: Claim, lock: string): Want {
-  const foundWant = claim.wants.find((want) => want.lock === lock);
-  if (foundWant === undefined) throw new Error(`lock ${lock} names claim ${claim.sequence}, which does not want it`);
+/** Returns how `request` uses `lock`. Throws if the lock request is not for this lock. */
+export function findWant(request: LockRequest, lock: string): Want {
+  const foundWant = request.wants.find((want) => want.lock === lock);
+  if (foundWant === undefined)
+    throw new Error(`lock ${lock} names lock request ${request.sequence}, which does not want it`);
   return foundWant;
 }

@@ -1,38 +1,38 @@
 import type { Watcher } from "@quorate/machine";
 
-import type { Claim } from "./claim.ts";
-import type { ClaimTable } from "./claim-table.ts";
+import type { LockRequest } from "./lock-request.ts";
+import type { LockRequestTable } from "./request-table.ts";
 import { findLeader } from "./election.ts";
 import type { LockEvent, LockWatch } from "./query.ts";
-import { getClaimStatus } from "./status.ts";
+import { getRequestStatus } from "./status.ts";
 
 /**
- * The watchers of claims and leaders. When a claim changes, this class wakes the watchers of this
- * claim and of the leaders of its locks. It also wakes the watchers of the claims that are now
+ * The watchers of lock requests and leaders. When a request changes, this class wakes the watchers of this
+ * request and of the leaders of its locks. It also wakes the watchers of the requests that are now
  * first in the queues of these locks. Waking all waiting clients would cause a thundering herd.
  */
 export class Watches {
   readonly #wakeCallbacks = new Map<string, Set<() => void>>();
-  readonly #getTable: () => ClaimTable;
+  readonly #getTable: () => LockRequestTable;
 
   /** @param getTable - returns the table, which does not exist yet when this object is created. */
-  constructor(getTable: () => ClaimTable) {
+  constructor(getTable: () => LockRequestTable) {
     this.#getTable = getTable;
   }
 
-  wakeWatchersOf(claim: Claim): void {
+  wakeWatchersOf(request: LockRequest): void {
     if (this.#wakeCallbacks.size === 0) return;
-    this.#wake(claimKey(claim.session, claim.id));
+    this.#wake(requestKey(request.session, request.id));
     const table = this.#getTable();
-    for (const { lock } of claim.wants) {
+    for (const { lock } of request.wants) {
       this.#wake(leaderKey(lock));
-      const first = table.claims.get(table.locks.get(lock)?.firstWaiting() ?? 0);
-      if (first !== undefined) this.#wake(claimKey(first.session, first.id));
+      const first = table.requests.get(table.locks.get(lock)?.firstWaiting() ?? 0);
+      if (first !== undefined) this.#wake(requestKey(first.session, first.id));
     }
   }
 
-  open(request: LockWatch, wake: () => void): Watcher<LockEvent> {
-    const key = request.kind === "claim" ? claimKey(request.session, request.claim) : leaderKey(request.lock);
+  open(watch: LockWatch, wake: () => void): Watcher<LockEvent> {
+    const key = watch.kind === "claim" ? requestKey(watch.session, watch.claim) : leaderKey(watch.lock);
     const wakeCallbacks = this.#wakeCallbacks.get(key) ?? new Set();
     this.#wakeCallbacks.set(key, wakeCallbacks);
     // Two watchers may pass the same function as `wake`, and the set would store it only once. So
@@ -42,7 +42,7 @@ export class Watches {
     let lastFingerprint = "";
     return {
       pull: () => {
-        const event = this.#currentEvent(request);
+        const event = this.#currentEvent(watch);
         const fingerprint = computeFingerprint(event);
         if (fingerprint === lastFingerprint) return [];
         lastFingerprint = fingerprint;
@@ -55,10 +55,10 @@ export class Watches {
     };
   }
 
-  #currentEvent(request: LockWatch): LockEvent {
-    return request.kind === "claim"
-      ? { kind: "claim", status: getClaimStatus(this.#getTable(), request.session, request.claim) }
-      : { kind: "leader", leader: findLeader(this.#getTable(), request.lock) };
+  #currentEvent(watch: LockWatch): LockEvent {
+    return watch.kind === "claim"
+      ? { kind: "claim", status: getRequestStatus(this.#getTable(), watch.session, watch.claim) }
+      : { kind: "leader", leader: findLeader(this.#getTable(), watch.lock) };
   }
 
   #wake(key: string): void {
@@ -66,8 +66,8 @@ export class Watches {
   }
 }
 
-function claimKey(session: number, claim: number): string {
-  return `claim ${session} ${claim}`;
+function requestKey(session: number, id: number): string {
+  return `request ${session} ${id}`;
 }
 
 function leaderKey(lock: string): string {

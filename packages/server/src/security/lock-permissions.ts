@@ -9,8 +9,8 @@ export function lockCommandPermissions(command: LockCommand): readonly Permissio
     case "extend":
     case "release-lease":
       return command.lease.locks.map(lockPermission);
-    // These commands concern the client's own claims, that is, its requests for locks. The client
-    // needed the permission for the lock when it made the claim.
+    // These commands concern the client's own lock requests. The client
+    // needed the permission for the lock when it made the lock request.
     case "cancel":
     case "collect":
     case "dequeue":
@@ -46,7 +46,7 @@ export function lockWatchPermissions(watch: LockWatch): readonly Permission[] {
 }
 
 /**
- * Required by requests that identify a claim (a client's request for a lock) by its session and
+ * Required by requests that identify a lock request by its session and
  * number. The reply says whether the client holds the lock, and under which token. It names neither
  * the lock nor its owner, so a permission for any lock is enough.
  */

@@ -47,7 +47,7 @@ export async function useRecentId(turn: LockTurn): Promise<void> {
 async function releaseByWrongId({ world, client, locks, randomBits }: LockTurn, belief: LeaseBelief): Promise<void> {
   const key = decodeLeaseId(belief.id);
   const wrongKey = [
-    // Two claims never have consecutive revisions and the same secret, because a release lies between them.
+    // Two lock requests never have consecutive revisions and the same secret, because a release lies between them.
     { ...key, sequence: key.sequence + 1 },
     { ...key, secret: "f".repeat(32) },
     { ...key, locks: ["another lock"] },
@@ -66,7 +66,7 @@ async function take(turn: LockTurn, { wants, options }: LeaseRequest): Promise<L
   let belief = leases.beliefs.get(lease.id);
   if (belief === undefined) {
     leases.beliefs.set(lease.id, (belief = new LeaseBelief(lease, world.time)));
-    world.lockClaims.granted(wants, { id: client.id, process: ANY_PROCESS }, belief);
+    world.lockHolders.granted(wants, { id: client.id, process: ANY_PROCESS }, belief);
   } else world.coverage.hit("request for a lease repeated");
   rely(turn, belief, lease, calledMs);
   return belief;
@@ -77,7 +77,7 @@ async function work(turn: LockTurn, belief: LeaseBelief): Promise<void> {
   const { world, client, randomBits } = turn;
   for (let step = randomBits(80) % (STEPS_MAX + 1); step > 0; step--) {
     await client.sleep(randomBits(80 + step) % PAUSE_MS_MAX);
-    if (belief.remainingMs() > 0) world.lockClaims.holderActs(belief);
+    if (belief.remainingMs() > 0) world.lockHolders.holderActs(belief);
     if (randomBits(85 + step) % 2 === 0) await extend(turn, belief, 90 + step);
   }
   if (randomBits(78) % 3 === 0) await releaseByWrongId(turn, belief);
@@ -92,7 +92,7 @@ async function extend(turn: LockTurn, belief: LeaseBelief, decision: number): Pr
 }
 
 async function release({ world, client, locks }: LockTurn, belief: LeaseBelief): Promise<void> {
-  if (!belief.isReleased) world.lockClaims.releasedOrLost(client, belief, belief.remainingMs() === 0);
+  if (!belief.isReleased) world.lockHolders.releasedOrLost(client, belief, belief.remainingMs() === 0);
   belief.isReleased = true;
   await locks.release(belief.id);
 }
@@ -103,5 +103,5 @@ function rely({ world, client }: LockTurn, belief: LeaseBelief, lease: Lease, ca
     world.report("I2", `${who} has got the token ${lease.token} for the lease with the token ${belief.token}`);
   belief.add(lease, calledMs);
   if (world.world.areClocksWithinDrift) world.checks?.locks.deadlines.checkReliance(who, belief);
-  if (belief.remainingMs() > 0) world.lockClaims.holderActs(belief);
+  if (belief.remainingMs() > 0) world.lockHolders.holderActs(belief);
 }

@@ -124,7 +124,7 @@ async function acquireAndWork(
 /** Works under a lock with `holdMsMax`, often for longer than that. */
 async function holdWithLimit(turn: LockTurn): Promise<void> {
   const { world, client, locks, randomBits } = turn;
-  const { wants, options } = drawClaim({ ...turn, kind: "try" });
+  const { wants, options } = drawLockRequest({ ...turn, kind: "try" });
   const holdMsMax = 1 + (randomBits(32) % HOLD_LIMIT_MS_MAX);
   const held = await locks.acquire(wants[0]!.lock, { ...options, holdMsMax });
   world.checks?.locks.deadlines.checkHoldLimit(`client ${client.id}`, held, holdMsMax);
@@ -134,12 +134,15 @@ async function holdWithLimit(turn: LockTurn): Promise<void> {
 
 function takeLease(turn: LockTurn): Promise<void> {
   const kind = LEASED_AS[turn.randomBits(33) % LEASED_AS.length]!;
-  const { wants, options } = drawClaim({ ...turn, kind });
+  const { wants, options } = drawLockRequest({ ...turn, kind });
   return leaseAndWork(turn, wants, options);
 }
 
-/** The other operations keep their locks for so long that a short run would have few leases. So most claims get a lock of their own. */
-function drawClaim(turn: LockTurn): { readonly wants: readonly Want[]; readonly options: AcquireOptions } {
+/**
+ * The other operations keep their locks for so long that a short run would have few leases. So most lock requests get a lock of their
+ * own.
+ */
+function drawLockRequest(turn: LockTurn): { readonly wants: readonly Want[]; readonly options: AcquireOptions } {
   const { randomBits } = turn;
   const wants = wantsOf(turn) as readonly Want[] & { readonly 0: Want };
   const options = optionsOf(wants, randomBits);
@@ -161,19 +164,23 @@ async function holdForLong(turn: LockTurn): Promise<void> {
 }
 
 /**
- * Claims a lock twice in a new session, and closes the session. So at least one claim waits when it ends, and the other
- * one may hold the lock. Few sessions expire within a short run.
+ * Lock requests a lock twice in a new session, and closes the session. So at least one request waits when it ends, and
+ * the other one may hold the lock. Few sessions expire within a short run.
  */
 async function abandon({ world, client, randomBits }: LockTurn): Promise<void> {
   const guest = client.createGuest();
   const locks = lockClientOf(guest, client.process.clock);
   const options = { timeoutMs: LOCK_TIMEOUT_MS, delayMs: randomBits(18) % ABANDON_MS_MAX };
-  const claim = (): Promise<unknown> =>
+  const requestLock = (): Promise<unknown> =>
     locks.acquire(`lock-${randomBits(12) % LOCK_COUNT}`, options).catch((error: unknown) => {
       if (!(error instanceof QuorateError)) throw error;
       world.failed(client, error, `abandon by client ${client.id}`);
     });
-  await Promise.all([claim(), claim(), client.sleep(randomBits(16) % ABANDON_MS_MAX).then(() => guest.close())]);
+  await Promise.all([
+    requestLock(),
+    requestLock(),
+    client.sleep(randomBits(16) % ABANDON_MS_MAX).then(() => guest.close()),
+  ]);
 }
 
 /**

@@ -1,4 +1,6 @@
-/** Passes one lock on so quickly that claims are deferred, and replies report their grants (lock rules 5 and 6). */
+/**
+ * Passes one lock on so quickly that lock requests are deferred, and replies report their grants (lock rules 5 and 6).
+ */
 import { QuorateError } from "@quorate/base";
 import type { Want } from "@quorate/lock";
 import type { LockTurn } from "./lock-turn.ts";
@@ -6,23 +8,23 @@ import { workUnderLock } from "./work-under-lock.ts";
 
 const WANT: Want = { lock: "passed-on", mode: "exclusive", permits: 0, permitsMax: 0 };
 const ROUNDS = 3;
-const CLAIMS_PER_ROUND = 3;
+const REQUESTS_PER_ROUND = 3;
 const GAP_MS_MAX = 20;
 const HOLD_MS_MAX = 4;
-/** A claim with the last one is not patient. */
+/** A lock request with the last one is not patient. */
 const TIMEOUTS_MS = [3_000, 3_000, 900];
 
-/** Also checks that the claims of one client are granted in the order of its calls (I4). */
+/** Also checks that the lock requests of one client are granted in the order of its calls (I4). */
 export async function passOn(turn: LockTurn): Promise<void> {
   const { world, client, randomBits } = turn;
   const beganMs = world.world.nowMs;
-  const claims: Promise<number | null>[] = [];
+  const lockRequests: Promise<number | null>[] = [];
   for (let round = 0; round < ROUNDS; round++) {
-    for (let index = 0; index < CLAIMS_PER_ROUND; index++)
-      claims.push(holdBriefly(turn, TIMEOUTS_MS[randomBits(40 + claims.length) % TIMEOUTS_MS.length]!));
+    for (let index = 0; index < REQUESTS_PER_ROUND; index++)
+      lockRequests.push(holdBriefly(turn, TIMEOUTS_MS[randomBits(40 + lockRequests.length) % TIMEOUTS_MS.length]!));
     await client.sleep(randomBits(60 + round) % GAP_MS_MAX);
   }
-  const tokens = (await Promise.all(claims)).filter((token) => token !== null);
+  const tokens = (await Promise.all(lockRequests)).filter((token) => token !== null);
   // Traps reorder commands behind the client port, which no network can do.
   if (world.stepTraps.endMs > beganMs) return;
   if (tokens.some((token, index) => index > 0 && token < tokens[index - 1]!))

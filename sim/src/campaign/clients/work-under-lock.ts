@@ -20,7 +20,7 @@ export async function workUnderLock(
   holdMsMax: number = HOLD_MS_MAX,
 ): Promise<void> {
   const name = wants.map(({ lock }) => lock).join(" and ");
-  world.lockClaims.granted(wants, client, held);
+  world.lockHolders.granted(wants, client, held);
   const checker = new HeldLockChecker((id, witness) => world.report(id, witness), held, `client ${client.id}`);
   const steps = 1 + (randomBits(13) % STEPS_MAX);
   for (let step = 0; step < steps && world.isLoaded; step++) {
@@ -28,7 +28,7 @@ export async function workUnderLock(
     try {
       checker.checkConsistency();
       held.assertHeld();
-      world.lockClaims.holderActs(held);
+      world.lockHolders.holderActs(held);
       if (world.world.areClocksWithinDrift) world.checks?.locks.checkReliance(`client ${client.id}`, held);
       await act(held);
     } catch (error) {
@@ -38,8 +38,8 @@ export async function workUnderLock(
     }
   }
   checker.checkConsistency();
-  const isForced = held.revoked || world.lockClaims.isForced(held);
+  const isForced = held.revoked || world.lockHolders.isForced(held);
   const isTooLong = (held.signal.reason as QuorateError | undefined)?.reason === "lock-held-too-long";
   if (held.state === "lost" && !isForced && !isTooLong) world.checks?.calm.lockLost(client.id, name, held.token);
-  world.lockClaims.releasedOrLost(client, held, held.state === "lost");
+  world.lockHolders.releasedOrLost(client, held, held.state === "lost");
 }

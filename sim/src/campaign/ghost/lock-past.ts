@@ -43,19 +43,19 @@ export class LockHistory {
   addCommand(command: LockCommand, session: number, bytes: Uint8Array, revision: number, logTimeMs: number): void {
     if (command.kind === "acquire") {
       if (resultCodec.decode(bytes).kind !== "claim") return;
-      const claimKey = claimKeyOf(session, command.claim);
-      // If a client repeats its request for a claim, the value of the claim does not change.
-      if (!this.#proclaimed.has(claimKey)) this.#proclaimed.set(claimKey, { value: command.value, revision });
+      const requestKey = requestKeyOf(session, command.claim);
+      // If a client repeats its request for a lock request, the value of the lock request does not change.
+      if (!this.#proclaimed.has(requestKey)) this.#proclaimed.set(requestKey, { value: command.value, revision });
     } else if (command.kind === "proclaim") {
       const result = resultCodec.decode(bytes);
       if (result.kind !== "proclaimed" || !result.proclaimed) return;
-      this.#proclaimed.set(claimKeyOf(session, command.claim), { value: command.value, revision });
+      this.#proclaimed.set(requestKeyOf(session, command.claim), { value: command.value, revision });
     } else if (command.kind === "force") {
       const result = resultCodec.decode(bytes);
       if (result.kind !== "forced" || result.claims.length === 0) return;
       const { lock, now, reason } = command;
-      const forcedClaims = result.claims.map((claim) => [claim.session, claim.token] as const);
-      this.#forcedReleases.push({ revision, logTimeMs, lock, session, now, reason, taken: forcedClaims });
+      const forcedRequests = result.claims.map((lockRequest) => [lockRequest.session, lockRequest.token] as const);
+      this.#forcedReleases.push({ revision, logTimeMs, lock, session, now, reason, taken: forcedRequests });
     }
   }
 
@@ -119,7 +119,7 @@ export class LockHistory {
     for (const each of occupants) {
       if (each.state !== "lost" && (first === null || each.token < first.token)) first = each;
     }
-    const proclaimed = first === null ? undefined : this.#proclaimed.get(claimKeyOf(first.session, first.claim));
+    const proclaimed = first === null ? undefined : this.#proclaimed.get(requestKeyOf(first.session, first.claim));
     if (first === null || proclaimed === undefined) return null;
     const { session, token, state } = first;
     const endsAtMs = state === "revoked" ? first.endsAtMs : 0;
@@ -127,7 +127,7 @@ export class LockHistory {
   }
 }
 
-function claimKeyOf(session: number, claim: number): string {
+function requestKeyOf(session: number, claim: number): string {
   return `${session} ${claim}`;
 }
 

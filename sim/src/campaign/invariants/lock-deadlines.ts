@@ -13,9 +13,9 @@ export interface Grant extends DescribedClaim {
   readonly lock: string;
 }
 
-/** Checks the deadlines of the claims in the log (I8), and that no holder of a lease relies on more (I1). */
+/** Checks the deadlines of the lock requests in the log (I8), and that no holder of a lease relies on more (I1). */
 export class DeadlineChecker {
-  /** The earliest end of a claim's state after the last step, as log time. */
+  /** The earliest end of a lock request's state after the last step, as log time. */
   dueMs: number = Infinity;
   readonly #report: Report;
   readonly #coverage: Coverage;
@@ -66,7 +66,7 @@ export class DeadlineChecker {
     const leftMs = [...this.#grants.values()]
       .filter((grant) => isIt(grant) && grant.state === "held")
       .map(({ endsAtMs }) => (endsAtMs || Infinity) - this.#logTimeMs);
-    // Shared holders may have the same token and claim number.
+    // Shared holders may have the same token and lock request number.
     if (leftMs.length === 1 && leftMs[0]! > (holdMsMax + HOLD_GRACE_MS) * HOLD_FACTOR_MAX)
       this.#report("I8", `${who} has ${names[0]} with a holdMsMax of ${holdMsMax}, and the log allows ${leftMs[0]} ms`);
   }

@@ -3,7 +3,7 @@ import {
   type DescribedClaim,
   type DescribedLock,
   type HeldLock,
-  LEASE_CLAIM,
+  LEASE_REQUEST_NUMBER,
   LOCK_MACHINE,
   lockMachine,
 } from "@quorate/lock";
@@ -22,7 +22,7 @@ const LIST_QUERY = queryCodec.encode({ kind: "list", prefix: "", after: "", limi
 
 /**
  * Checks the locks in the log after each step (I1 to I5, I7, I8): who holds each lock, who waits, and in
- * which order. It also checks the answers to clients' queries (J7). `LockClaims` checks the locks
+ * which order. It also checks the answers to clients' queries (J7). `LockHolders` checks the locks
  * that clients believe they hold.
  */
 export class LockChecker extends Checker {
@@ -32,10 +32,10 @@ export class LockChecker extends Checker {
   #appliedTo = 0;
   /** The earliest log time at which something expires, such as a session or a lock. */
   #dueMs = Infinity;
-  /** For each lock, the claims (requests) that waited for it after the last checked step. */
+  /** For each lock, the lock requests (requests) that waited for it after the last checked step. */
   #queues = new Map<string, readonly string[]>();
   /**
-   * The grants of all locks after the last checked step. Each key names a lock, a claim and a
+   * The grants of all locks after the last checked step. Each key names a lock, a lock request and a
    * token.
    */
   #grants = new Map<string, Grant>();
@@ -43,9 +43,9 @@ export class LockChecker extends Checker {
   readonly #answeredAtMs = new Map<number, number>();
   /** The highest tokens so far of each lock: in any mode, and in exclusive mode. */
   readonly #highestTokens = new Map<string, { any: number; exclusive: number }>();
-  /** By claim, for those that the log has queued: the fencing token, or 0 before the grant. */
+  /** By lock request, for those that the log has queued: the fencing token, or 0 before the grant. */
   readonly #laterGrants = new Map<string, number>();
-  /** By owner, for the claims that are or will be leases. */
+  /** By owner, for the lock requests that are or will be leases. */
   readonly #secrets = new Map<string, string>();
   /** Called with each grant that the log has ended. */
   onGrantEnded: (lock: string, token: number) => void = () => undefined;
@@ -88,10 +88,12 @@ export class LockChecker extends Checker {
     this.#queues = new Map(locks.map((lock) => [lock.name, lock.waiters.map(this.#identify)]));
   }
 
-  /** Returns a name that a claim keeps when it passes to another session, or becomes a lease. */
-  readonly #identify = (claim: DescribedClaim): string => {
-    const secret = this.#secrets.get(nameOf(claim));
-    return secret === undefined ? nameOf(claim) : `the claim of log time ${claim.queuedAtMs} with the secret ${secret}`;
+  /** Returns a name that a lock request keeps when it passes to another session, or becomes a lease. */
+  readonly #identify = (lockRequest: DescribedClaim): string => {
+    const secret = this.#secrets.get(nameOf(lockRequest));
+    return secret === undefined
+      ? nameOf(lockRequest)
+      : `the lock request of log time ${lockRequest.queuedAtMs} with the secret ${secret}`;
   };
 
   #recordStep(entry: Entry, step: readonly SettledRequest[], logTimeMs: number): void {
@@ -107,14 +109,20 @@ export class LockChecker extends Checker {
         const owner = nameOf({ session: request.session, claim: sent.claim });
         if (sent.kind === "acquire" && sent.deadline?.secret) this.#secrets.set(owner, sent.deadline.secret);
         if (result.kind === "lease")
-          this.#secrets.set(nameOf({ session: result.sequence, claim: LEASE_CLAIM }), this.#secrets.get(owner)!);
+          this.#secrets.set(
+            nameOf({ session: result.sequence, claim: LEASE_REQUEST_NUMBER }),
+            this.#secrets.get(owner)!,
+          );
       }
       if (result.kind === "claim" && result.status.state === "queued")
         this.#laterGrants.set(nameOf({ session: result.session, claim: result.status.claim }), 0);
     }
   }
 
-  /** Whether a reply truly reports the grant of a queued claim, at its revision. Only such a reply may differ from the log's result (lock rule 6). */
+  /**
+   * Whether a reply truly reports the grant of a queued lock request, at its revision. Only such a reply may differ from the log's result (lock rule
+   * 6).
+   */
   isLaterGrant({ revision, bytes }: Reply): boolean {
     const result = resultCodec.decode(bytes);
     if (result.kind !== "claim") return false;
@@ -166,17 +174,17 @@ export class LockChecker extends Checker {
   }
 
   /**
-   * Checks I5: nobody waits for locks that are all available. A claim for several locks is granted
+   * Checks I5: nobody waits for locks that are all available. A lock request for several locks is granted
    * only when it is first in the queue of each.
    */
   #checkFreeLocksAreGranted(where: string, { name, waiters }: DescribedLock, locks: readonly DescribedLock[]): void {
     const [first] = waiters;
     if (first === undefined) return;
-    const claim = nameOf(first);
-    const wanted = locks.filter((lock) => lock.waiters.some((each) => nameOf(each) === claim));
+    const lockRequest = nameOf(first);
+    const wanted = locks.filter((lock) => lock.waiters.some((each) => nameOf(each) === lockRequest));
     const isReady = wanted.every((lock) => {
       const [head] = lock.waiters as readonly [DescribedClaim];
-      return nameOf(head) === claim && isCompatibleWithHolders(lock.occupants, head, lock.permitsMax);
+      return nameOf(head) === lockRequest && isCompatibleWithHolders(lock.occupants, head, lock.permitsMax);
     });
     if (isReady)
       this.report(
@@ -187,12 +195,12 @@ export class LockChecker extends Checker {
 
   /**
    * Checks a new grant: its token is higher than those of all earlier grants that conflict with it
-   * (I2), its session is alive (I3), and no earlier claim was passed over (I4).
+   * (I2), its session is alive (I3), and no earlier lock request was passed over (I4).
    */
   #checkGrant(where: string, { name, waiters }: DescribedLock, holder: DescribedClaim): void {
     const { token, mode, state, session } = holder;
     const highest = this.#highestTokens.get(name) ?? { any: 0, exclusive: 0 };
-    // Compatible claims that are granted in the same step share a token.
+    // Compatible lock requests that are granted in the same step share a token.
     const highestConflicting = mode === "exclusive" ? highest.any : highest.exclusive;
     if (token <= highestConflicting || token < highest.any) {
       return this.report(
@@ -208,7 +216,7 @@ export class LockChecker extends Checker {
     this.#checkGrantOrder(where, this.#identify(holder), this.#queues.get(name) ?? [], waiters.map(this.#identify));
   }
 
-  /** Checks I7: the end of a session takes its claims out of all queues. */
+  /** Checks I7: the end of a session takes its lock requests out of all queues. */
   #checkWaitersLive(where: string, { waiters }: DescribedLock): void {
     const dead = waiters.find(({ session }) => !this.#sessions.isAlive(session));
     if (dead === undefined) return;
@@ -216,7 +224,7 @@ export class LockChecker extends Checker {
     this.report("I7", `${where} is awaited by ${nameOf(dead)}, ${why}`);
   }
 
-  /** Checks I4: no claim that has waited longer is still waiting. */
+  /** Checks I4: no lock request that has waited longer is still waiting. */
   #checkGrantOrder(where: string, holder: string, queueBefore: readonly string[], queueAfter: readonly string[]): void {
     const place = queueBefore.indexOf(holder);
     const ahead = place < 0 ? queueBefore : queueBefore.slice(0, place);
@@ -225,7 +233,7 @@ export class LockChecker extends Checker {
   }
 }
 
-/** Whether another claim is compatible with the holders. */
+/** Whether another lock request is compatible with the holders. */
 function isCompatibleWithHolders(
   occupants: readonly DescribedClaim[],
   { mode, permits }: DescribedClaim,
@@ -237,7 +245,7 @@ function isCompatibleWithHolders(
 }
 
 function nameOf({ session, claim }: { readonly session: number; readonly claim: number }): string {
-  return claim === LEASE_CLAIM ? `lease ${session}` : `claim ${claim} of session ${session}`;
+  return claim === LEASE_REQUEST_NUMBER ? `lease ${session}` : `lock request ${claim} of session ${session}`;
 }
 
 /**

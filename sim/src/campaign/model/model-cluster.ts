@@ -7,7 +7,7 @@ import type { CoverageEvent } from "../../world/facts/coverage.ts";
 import type { Observer } from "../../world/facts/observer.ts";
 import { ForcedLocks } from "../ghost/forced-locks.ts";
 import { ClientHistory } from "../ghost/history.ts";
-import { LockClaims } from "../ghost/lock-claims.ts";
+import { LockHolders } from "../ghost/lock-holders.ts";
 import { CatalogChecker } from "../invariants/catalog.ts";
 import type { Checks } from "../invariants/checks.ts";
 import { createLogChecker, type LogChecker } from "../invariants/log-checker.ts";
@@ -57,7 +57,7 @@ export class ModelCluster extends VirtualCluster {
   declare readonly clients: SimulatedClient[];
   readonly config: RunConfig;
   readonly systemUnderTest: MachinesUnderTest;
-  readonly lockClaims: LockClaims;
+  readonly lockHolders: LockHolders;
   readonly history: ClientHistory = new ClientHistory();
   /** The catalog in the log of group 1. */
   readonly catalog: CatalogChecker;
@@ -115,9 +115,9 @@ export class ModelCluster extends VirtualCluster {
     const reportLockViolation: Report = (invariant, witness) => {
       if (world.areClocksWithinDrift) this.report(invariant, witness);
     };
-    this.lockClaims = new LockClaims(reportLockViolation, this.coverage, this.observer, forced);
+    this.lockHolders = new LockHolders(reportLockViolation, this.coverage, this.observer, forced);
     if (this.checks !== null)
-      this.checks.locks.onGrantEnded = (lock, token) => this.lockClaims.checkEndedGrant(lock, token);
+      this.checks.locks.onGrantEnded = (lock, token) => this.lockHolders.checkEndedGrant(lock, token);
     this.#startNodes();
   }
 

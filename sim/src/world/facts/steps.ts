@@ -27,7 +27,7 @@ export const STEPS: readonly Step[] = Object.values(STEPS_BY_PROTOCOL).flat();
 export const RARE_MOMENTS: readonly string[] = [
   ...["attempt-blocked", "attempt-moved", "attempt-silent", "attempt-late", "attempt-recovered"],
   ...["move-pieces-shrunk", "move-outcome-unknown", "run-record-outdated", "apply-postponed"],
-  ...["claim-deferred", "grant-in-reply"],
+  ...["lock-request-deferred", "grant-in-reply"],
   ...["rows-lost", "states-rebuilt", "snapshot-unreadable", "diverged", "fell-back", "watches-ended-without-leader"],
 ];
 

@@ -1003,7 +1003,8 @@ export const CASES: readonly Case[] = [
     machines: ["lock"],
     before: withSessions,
     broken: (scene) => lockSteps(scene, locked(8, [{}, { session: 8, token: 6 }], [])),
-    witness: /door is held at once by claim 1 of session 7 \(exclusive, token 5\) and claim 1 of session 8/,
+    witness:
+      /door is held at once by lock request 1 of session 7 \(exclusive, token 5\) and lock request 1 of session 8/,
   },
   {
     id: "I1",
@@ -1017,7 +1018,7 @@ export const CASES: readonly Case[] = [
       const permits = { mode: "permits", permits: 2, token: 6 };
       lockSteps(scene, locked(8, [permits, { ...permits, session: 8 }], [], 3));
     },
-    witness: /door is held at once by claim 1 of session 7 \(permits, token 6\) and claim 1 of session 8/,
+    witness: /door is held at once by lock request 1 of session 7 \(permits, token 6\) and lock request 1 of session 8/,
   },
   {
     id: "I2",
@@ -1051,21 +1052,21 @@ export const CASES: readonly Case[] = [
     },
     broken: (scene) => lockSteps(scene, locked(8, [{ token: 5 }], [])),
     witness:
-      /after slot 4, at node 1, door is granted to claim 1 of session 7 with token 5, but an earlier grant had token 6/,
+      /after slot 4, at node 1, door is granted to lock request 1 of session 7 with token 5, but an earlier grant had token 6/,
   },
   {
     id: "I3",
     machines: ["lock"],
     before: withSessions,
     broken: (scene) => lockSteps(scene, locked(8, [{ session: 99 }], [])),
-    witness: /door is granted to claim 1 of session 99, whose session is over: nobody opened it/,
+    witness: /door is granted to lock request 1 of session 99, whose session is over: nobody opened it/,
   },
   {
     id: "I7",
     machines: ["lock"],
     before: withSessions,
     broken: (scene) => lockSteps(scene, locked(8, [{}], [{ session: 99, state: "queued", token: 0 }])),
-    witness: /door is awaited by claim 1 of session 99, whose session is over/,
+    witness: /door is awaited by lock request 1 of session 99, whose session is over/,
   },
   {
     id: "I8",
@@ -1091,14 +1092,15 @@ export const CASES: readonly Case[] = [
       lockSteps(scene, locked(8, [{ claim: 3, token: 9 }], [first]));
     },
     witness:
-      /after slot 4, at node 1, door is granted to claim 3 of session 7, but claim 2 of session 8 has waited longer/,
+      /after slot 4, at node 1, door is granted to lock request 3 of session 7, but lock request 2 of session 8 has waited longer/,
   },
   {
     id: "I5",
     machines: ["lock"],
     before: withSessions,
     broken: (scene) => lockSteps(scene, locked(8, [], [{ state: "queued", token: 0 }])),
-    witness: /after slot 3, at node 1, lock door is available, but these still wait for it: claim 1 of session 7/,
+    witness:
+      /after slot 3, at node 1, lock door is available, but these still wait for it: lock request 1 of session 7/,
   },
   {
     id: "I6",

@@ -1,4 +1,4 @@
-import { LEASE_CLAIM } from "@quorate/lock";
+import { LEASE_REQUEST_NUMBER } from "@quorate/lock";
 
 import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
 import { print, printJson, printMessage } from "../../shared/output.ts";
@@ -12,7 +12,7 @@ export interface ForceOptions extends CommonOptions {
 /** Runs `quorate lock release NAME --force`. Returns the exit code. */
 export async function forceRelease(name: string, options: ForceOptions): Promise<number> {
   const { now, reason, token } = options;
-  const claims = await withCluster(options, ({ lock }) =>
+  const lockRequests = await withCluster(options, ({ lock }) =>
     lock.forceRelease(name, {
       ...timeoutOf(options),
       now,
@@ -20,7 +20,7 @@ export async function forceRelease(name: string, options: ForceOptions): Promise
       ...(token === undefined ? { allHolders: true } : { token }),
     }),
   );
-  const revoked = claims.map((each) => (each.claim === LEASE_CLAIM ? { ...each, isLease: true } : each));
+  const revoked = lockRequests.map((each) => (each.claim === LEASE_REQUEST_NUMBER ? { ...each, isLease: true } : each));
   if (options.json) printJson({ lock: name, revoked });
   else if (revoked.length === 0) print(`nobody holds ${name}`);
   else {

@@ -89,8 +89,8 @@ function describePrefix(prefix: string): string {
 }
 
 function toJson(lock: LockListing): unknown {
-  const withHolder = <C extends { readonly value: Uint8Array }>({ value, ...claim }: C): unknown => ({
-    ...claim,
+  const withHolder = <C extends { readonly value: Uint8Array }>({ value, ...lockRequest }: C): unknown => ({
+    ...lockRequest,
     holder: new TextDecoder().decode(value),
   });
   return { ...lock, occupants: lock.occupants.map(withHolder), waiters: lock.waiters.map(withHolder) };
@@ -98,12 +98,12 @@ function toJson(lock: LockListing): unknown {
 
 /**
  * Returns one table row per holder and waiter. The column `left` shows how long the client would
- * keep its claim on the lock if it sent nothing from now on.
+ * keep its lock request if it sent nothing from now on.
  */
 function toRows({ name, occupants, waiters, logTimeMs }: LockListing): (string | number)[][] {
-  return [...occupants, ...waiters].map((claim) => {
-    const { state, token, session, value, endsAtMs, sessionTtlMs, isLease } = claim;
-    const startedAtMs = token > 0 ? claim.grantedAtMs : claim.queuedAtMs;
+  return [...occupants, ...waiters].map((lockRequest) => {
+    const { state, token, session, value, endsAtMs, sessionTtlMs, isLease } = lockRequest;
+    const startedAtMs = token > 0 ? lockRequest.grantedAtMs : lockRequest.queuedAtMs;
     const endsInMs = endsAtMs > 0 ? Math.max(0, endsAtMs - logTimeMs) : Infinity;
     const leftMs = isLease || state === "lost" ? endsInMs : Math.min(endsInMs, sessionTtlMs);
     const hasDeadline = endsAtMs > 0 && (state === "held" || (state === "revoked" && isLease));

@@ -24,7 +24,10 @@ import { type QuotaLimits, RequestQuota } from "./request-quota.ts";
 
 /** If this node dies, its waiters stay in their queues for this long, and may be granted locks that nobody uses. */
 const SESSION_TTL_MS = 5_000;
-/** An unused client is closed, because its session costs writes. Until then, it withdraws the claims of failed calls. */
+/**
+ * An unused client is closed, because its session costs writes. Until then, it withdraws the lock requests of failed
+ * calls.
+ */
 const IDLE_MS = 60_000;
 /** A node that stops waits at most this long for the calls in flight, and for the end of its session. */
 const STOP_MS = 250;

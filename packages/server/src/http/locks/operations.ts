@@ -180,24 +180,27 @@ function leaseBody({ id, token, names: locks, validMs }: Lease): object {
 function listingBody(listing: LockListing): object {
   const { logTimeMs } = listing;
   const between = (fromMs: number, toMs: number): number => Math.max(0, Math.round(toMs - fromMs));
-  const common = (claim: DescribedClaim): object => ({
-    owner: new TextDecoder().decode(claim.value),
-    mode: claim.mode,
-    permits: claim.permits,
+  const common = (lockRequest: DescribedClaim): object => ({
+    owner: new TextDecoder().decode(lockRequest.value),
+    mode: lockRequest.mode,
+    permits: lockRequest.permits,
   });
   return {
     lock: listing.name,
     permitsMax: listing.permitsMax,
-    holders: listing.occupants.map((claim) => ({
-      ...common(claim),
-      state: claim.state,
-      token: claim.token,
-      isLease: claim.isLease === true,
-      heldMs: between(claim.grantedAtMs, logTimeMs),
-      remainingMs: claim.endsAtMs === 0 ? null : between(logTimeMs, claim.endsAtMs),
+    holders: listing.occupants.map((lockRequest) => ({
+      ...common(lockRequest),
+      state: lockRequest.state,
+      token: lockRequest.token,
+      isLease: lockRequest.isLease === true,
+      heldMs: between(lockRequest.grantedAtMs, logTimeMs),
+      remainingMs: lockRequest.endsAtMs === 0 ? null : between(logTimeMs, lockRequest.endsAtMs),
     })),
     holderCount: listing.occupantCount,
-    waiters: listing.waiters.map((claim) => ({ ...common(claim), waitedMs: between(claim.queuedAtMs, logTimeMs) })),
+    waiters: listing.waiters.map((lockRequest) => ({
+      ...common(lockRequest),
+      waitedMs: between(lockRequest.queuedAtMs, logTimeMs),
+    })),
     waiterCount: listing.waiterCount,
   };
 }

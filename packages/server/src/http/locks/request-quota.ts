@@ -1,7 +1,7 @@
 import { AddressCounts, type NetLimits } from "@quorate/net";
 import { refusal } from "./failures.ts";
 
-/** The node's session can have 10,000 claims. The rest is for those that it is withdrawing. */
+/** The node's session can have 10,000 lock requests. The rest is for those that it is withdrawing. */
 const REQUESTS_MAX = 8_000;
 /** As with the connections of one address, one caller leaves a quarter to the others. */
 const CALLER_SHARE = 3 / 4;

@@ -38,8 +38,8 @@ export const notOfTheLog: readonly Mutant[] = [
     patches: [
       {
         file: "packages/lock/src/machine/machine.ts",
-        anchor: "return lockImage({ claims: [...this.#table.claims.values()],",
-        replacement: "return lockImage({ claims: [...this.#table.claims.values()].reverse(),",
+        anchor: "return lockImage({ requests: [...this.#table.requests.values()],",
+        replacement: "return lockImage({ requests: [...this.#table.requests.values()].reverse(),",
       },
     ],
     expects: ["D3", "D5", "I4"],

@@ -11,9 +11,9 @@ export const releaseOfAnother: readonly Mutant[] = [
       {
         file: "packages/lock/src/machine/machine.ts",
         anchor:
-          '      case "release": {\n        const claim = this.#findHeldClaim(at.session, command.claim, command.token);',
+          '      case "release": {\n        const request = this.#findHeldRequest(at.session, command.claim, command.token);',
         replacement: `      case "release": {
-        const claim = [...this.#table.claims.values()].find((one) => one.id === command.claim && isHeld(one)) ?? null;`,
+        const request = [...this.#table.requests.values()].find((one) => one.id === command.claim && isHeld(one)) ?? null;`,
       },
     ],
     expects: ["I1"],

@@ -8,9 +8,9 @@ export const tokensCountedByReplica: readonly Mutant[] = [
       "a counter in the memory of the leader: in Quorate, every replica computes the token when it applies the grant",
     patches: [
       {
-        file: "packages/lock/src/machine/claim-table.ts",
-        anchor: "  readonly endTimes: ClaimEndTimes = new ClaimEndTimes();",
-        replacement: "  readonly endTimes: ClaimEndTimes = new ClaimEndTimes();\n  granted = 0;",
+        file: "packages/lock/src/machine/request-table.ts",
+        anchor: "  readonly endTimes: RequestEndTimes = new RequestEndTimes();",
+        replacement: "  readonly endTimes: RequestEndTimes = new RequestEndTimes();\n  granted = 0;",
       },
       {
         file: "packages/lock/src/machine/machine.ts",

@@ -7,12 +7,12 @@ export const grantToTheDead: readonly Mutant[] = [
     patches: [
       {
         file: "packages/lock/src/machine/grant.ts",
-        anchor: "if (!context.sessionLives(claim.session)) {",
-        replacement: "if (claim.session < 0 && !context.sessionLives(claim.session)) {",
+        anchor: "if (!context.sessionLives(request.session)) {",
+        replacement: "if (request.session < 0 && !context.sessionLives(request.session)) {",
       },
       {
         file: "packages/lock/src/machine/machine.ts",
-        anchor: "      else this.#removeClaim(claim, changedLocks);\n    }\n",
+        anchor: "      else this.#removeRequest(request, changedLocks);\n    }\n",
         replacement: "    }\n",
       },
     ],

@@ -27,7 +27,11 @@ export const leaseBugs: readonly Mutant[] = [
     guarantee: LASTS,
     what: "An extension with a short time to live shortens a lease (lock rule 7).",
     patches: [
-      { file: DEADLINE, anchor: "Math.max(claim.endsAtMs, at.logTimeMs + ttlMs)", replacement: "at.logTimeMs + ttlMs" },
+      {
+        file: DEADLINE,
+        anchor: "Math.max(request.endsAtMs, at.logTimeMs + ttlMs)",
+        replacement: "at.logTimeMs + ttlMs",
+      },
     ],
     expects: ["I8", "I1"],
     revealedBy: "contention",
@@ -35,12 +39,12 @@ export const leaseBugs: readonly Mutant[] = [
   {
     id: "502",
     guarantee: ENDS,
-    what: "A claim with `holdMsMax` that has waited gets no deadline (lock rule 8).",
+    what: "A lock request with `holdMsMax` that has waited gets no deadline (lock rule 8).",
     patches: [
       {
         file: "packages/lock/src/machine/grant.ts",
-        anchor: "? at.logTimeMs + claim.deadline.ttlMs : 0;",
-        replacement: "? claim.endsAtMs : 0;",
+        anchor: "? at.logTimeMs + request.deadline.ttlMs : 0;",
+        replacement: "? request.endsAtMs : 0;",
       },
     ],
     expects: ["I8"],
@@ -53,7 +57,7 @@ export const leaseBugs: readonly Mutant[] = [
     patches: [
       {
         file: DEADLINE,
-        anchor: "(sequence !== 0 && sequence !== claim.sequence)",
+        anchor: "(sequence !== 0 && sequence !== request.sequence)",
         replacement: "sequence < 0",
       },
     ],

@@ -88,7 +88,7 @@ import { linkBugs } from "./330-links.ts";
 import { logBugs } from "./340-logs.ts";
 import { sessionReadBugs } from "./400-session-reads.ts";
 import { embeddedBugs } from "./410-embedded.ts";
-import { patientClaimBugs } from "./470-patient-claims.ts";
+import { patientLockRequestBugs } from "./470-patient-lock-requests.ts";
 import { groupedCallBugs } from "./490-grouped-calls.ts";
 import { leaseBugs } from "./500-leases.ts";
 import { overloadBugs } from "./290-overload.ts";
@@ -191,7 +191,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...logBugs,
   ...sessionReadBugs,
   ...embeddedBugs,
-  ...patientClaimBugs,
+  ...patientLockRequestBugs,
   ...groupedCallBugs,
   ...leaseBugs,
 ];

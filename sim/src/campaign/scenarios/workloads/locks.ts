@@ -30,7 +30,7 @@ export const locks: WorkloadKind = {
 class Locks implements Workload {
   readonly targets: readonly Target[] = [keyTarget("locks")];
   readonly #run: ScenarioRun;
-  /** Its session outlives the load, and so would a claim that it has forgotten. */
+  /** Its session outlives the load, and so would a lock request that it has forgotten. */
   readonly #resident: VirtualClient;
   readonly #connect: () => VirtualClient;
   readonly #holders: LockHolders;

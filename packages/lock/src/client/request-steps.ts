@@ -1,6 +1,6 @@
 /**
- * The steps that all requests for locks share, be it for a session (`acquire.ts`) or as a lease (`lease.ts`):
- * create the claim, watch it while it waits, collect a grant that has a deadline, and withdraw the claim after an error.
+ * The steps that all lock requests share, be it for a session (`acquire.ts`) or as a lease (`lease.ts`):
+ * create the request, watch it while it waits, collect a grant that has a deadline, and withdraw it after an error.
  */
 import { type LeaseTime, QuorateError } from "@quorate/base";
 import {
@@ -13,32 +13,32 @@ import {
   type SessionLease,
 } from "@quorate/machine";
 
-import type { Deadline } from "../machine/claim.ts";
+import type { Deadline } from "../machine/lock-request.ts";
 import { DEADLINES_SINCE, decodeResult, encodeCommand, type LockResult } from "../machine/command.ts";
 import { SESSION_TTL_MS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { decodeAnswer, decodeEvent, encodeQuery, encodeWatch } from "../machine/query.ts";
 import type { Cancellation } from "./cancellation.ts";
-import { type ClaimConfirmer, RETRY_MS } from "./claim-confirmer.ts";
+import { type RequestConfirmer, RETRY_MS } from "./request-confirmer.ts";
 import type { Waiter } from "./dequeuer.ts";
 import { joinNames, refusedError, sessionEndedError, unexpectedAnswerError } from "./errors.ts";
-import type { DiagnosedClaim, WaitDiagnosis } from "./wait-diagnosis.ts";
+import type { DiagnosedRequest, WaitDiagnosis } from "./wait-diagnosis.ts";
 
 /**
  * An acquisition sends the acquire command at most this many times. It sends the command again if
  * the session ended before the log applied the command.
  */
 const ACQUIRE_TRIES_MAX = 3;
-/** With less time left, a claim cannot afford that the leader holds it back (lock rules 5 and 6). */
+/** With less time left, a lock request cannot afford that the leader holds it back (lock rules 5 and 6). */
 const PATIENT_MS_MIN = 1_000;
 
 /** The address of the commands that concern deadlines. */
 export const DEADLINE_ADDRESS: string = /* @__PURE__ */ addressOf(LOCK_MACHINE, DEADLINES_SINCE);
 
-/** A claim is one request for one or several locks. */
-export interface Acquisition extends DiagnosedClaim {
+/** A lock request as its client sees it: the locks, the terms, and how to wait. */
+export interface Acquisition extends DiagnosedRequest {
   readonly caller: Caller;
-  readonly getConfirmer: (lease: SessionLease) => ClaimConfirmer;
+  readonly getConfirmer: (lease: SessionLease) => RequestConfirmer;
   readonly ifBusy: "wait" | "return-null" | "throw";
   readonly delayMs: number;
   readonly holdMsMax: number;
@@ -47,18 +47,20 @@ export interface Acquisition extends DiagnosedClaim {
   readonly signal: AbortSignal | undefined;
   readonly onDelayed: ((remainingMs: number) => void) | undefined;
   readonly drift: number;
-  /** Withdraws the claim, even if it has left its session. Absent if only the session's claim may be cancelled. */
+  /**
+   * Withdraws the lock request, even if it has left its session. Absent if only the session's request may be cancelled.
+   */
   readonly releaseLease?: (() => Promise<unknown>) | undefined;
 }
 
-/** The status of a claim, or the lease that it has become. */
-export type ClaimResult = Extract<LockResult, { kind: "claim" | "lease" }>;
+/** The status of a lock request, or the lease that it has become. */
+export type AcquireResult = Extract<LockResult, { kind: "claim" | "lease" }>;
 
-/** A claim that the log has created, and the session that has asked for it. */
-export interface CreatedClaim {
+/** A lock request that the log has created, and the session that has asked for it. */
+export interface CreatedRequest {
   /** The confirmer of that session. */
-  readonly confirmer: ClaimConfirmer;
-  readonly result: ClaimResult;
+  readonly confirmer: RequestConfirmer;
+  readonly result: AcquireResult;
   /** The time at which the client sent the request that returned `result`. */
   readonly sentAt: LeaseTime;
   readonly logTimeMs: number;
@@ -69,21 +71,21 @@ export interface CreatedClaim {
 }
 
 /**
- * Creates the claim in the log. Returns null if it must not wait and the locks are not free. After
- * an error, cancels the claim in the background, unless the log cannot have created it.
+ * Creates the lock request in the log. Returns null if it must not wait and the locks are not free. After
+ * an error, cancels the request in the background, unless the log cannot have created it.
  */
-export async function createClaim(
+export async function createRequest(
   acquisition: Acquisition,
   diagnosis: WaitDiagnosis,
   cancellation: Cancellation,
-): Promise<CreatedClaim | null> {
+): Promise<CreatedRequest | null> {
   const { signal } = cancellation;
   const { caller, getConfirmer } = acquisition;
   let wasCreated = false;
   try {
     // The session may end after `session()` returns, but before the log applies the acquire
-    // command. The claim then belongs to the client's next session. In this case, repeat the
-    // command with the lease of that session. If the claim still exists, the log only returns its
+    // command. The lock request then belongs to the client's next session. In this case, repeat the
+    // command with the lease of that session. If the request still exists, the log only returns its
     // status.
     for (let tries = 0; tries < ACQUIRE_TRIES_MAX; tries++) {
       const lease = await caller.session({ timeoutMs: 0, signal });
@@ -106,13 +108,13 @@ export async function createClaim(
     throw sessionEndedError(joinNames(acquisition));
   } catch (error) {
     const mayExist = wasCreated || !(error instanceof QuorateError) || error.outcome !== "not-applied";
-    if (mayExist) void withdrawClaim(acquisition, error);
+    if (mayExist) void withdrawRequest(acquisition, error);
     throw error;
   }
 }
 
 async function sendAcquire(
-  { caller, clock, claim, wants, ifBusy, delayMs, value, deadline }: Acquisition,
+  { caller, clock, requestNumber, wants, ifBusy, delayMs, value, deadline }: Acquisition,
   { ttlMs: sessionTtlMs }: SessionLease,
   { signal, deadlineMs }: Cancellation,
 ): Promise<{ readonly result: LockResult; readonly logTimeMs: number; readonly isPatient: boolean }> {
@@ -121,7 +123,16 @@ async function sendAcquire(
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
   const wait = ifBusy === "wait";
-  const command = encodeCommand({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value, deadline });
+  const command = encodeCommand({
+    kind: "acquire",
+    claim: requestNumber,
+    wants,
+    wait,
+    delayMs,
+    sessionTtlMs,
+    value,
+    deadline,
+  });
   // The client sheds only calls whose deadline it knows.
   const timeoutMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs - clock.nowMs()));
   // The grant of a lease must be collected anyway.
@@ -132,15 +143,15 @@ async function sendAcquire(
 }
 
 /**
- * Cancels a claim in the background. It may belong to a newer session than the client knew when
- * it sent the acquire command. If the claim exists and is no lease, it belongs to the present session, because
- * claims end with their session. No other claim is cancelled, because each one has its own number.
+ * Cancels a lock request in the background. It may belong to a newer session than the client knew when
+ * it sent the acquire command. If the request exists and is no lease, it belongs to the present session, because
+ * requests end with their session. No other request is cancelled, because each one has its own number.
  *
  * @param acquireError - the error that ended the acquisition. If it does not say whether the acquire
  *   command was applied, the log is asked first.
  */
-export async function withdrawClaim(acquisition: Acquisition, acquireError: unknown): Promise<void> {
-  const { caller, clock, claim, getConfirmer } = acquisition;
+export async function withdrawRequest(acquisition: Acquisition, acquireError: unknown): Promise<void> {
+  const { caller, clock, requestNumber, getConfirmer } = acquisition;
   const request =
     acquireError instanceof QuorateError && acquireError.outcome === "unknown" ? acquireError.request : null;
   try {
@@ -149,28 +160,29 @@ export async function withdrawClaim(acquisition: Acquisition, acquireError: unkn
     // with an error, so it is settled, too. Or the client is closed, and then `session` also fails.
     if (request !== null) await caller.settle(request, { timeoutMs: 0 }).catch(() => undefined);
     if (acquisition.releaseLease !== undefined) await acquisition.releaseLease();
-    else getConfirmer(await caller.session({ timeoutMs: 0 })).withdraw(claim);
+    else getConfirmer(await caller.session({ timeoutMs: 0 })).withdraw(requestNumber);
   } catch (error) {
-    // No further attempt could succeed. A claim ends with its session, and a lease at its deadline.
+    // No further attempt could succeed. A lock request ends with its session, and a lease at its deadline.
     if (error instanceof QuorateError && (error.code === "CLOSED" || error.code === "DENIED")) return;
-    clock.after(RETRY_MS, () => void withdrawClaim(acquisition, acquireError));
+    clock.after(RETRY_MS, () => void withdrawRequest(acquisition, acquireError));
   }
 }
 
 /**
- * Watches the claim until it no longer waits, and `obtain` returns its grant.
+ * Watches the lock request until it no longer waits, and `obtain` returns its grant.
  *
- * @param obtain - gets the fencing token if the event proves the grant, and otherwise null. Returns null if the claim still waits.
+ * @param obtain - gets the fencing token if the event proves the grant, and otherwise null. Returns null if the request still
+ * waits.
  */
-export async function watchClaim<Grant>(
+export async function watchRequest<Grant>(
   acquisition: Acquisition,
-  { confirmer, replacements }: CreatedClaim,
+  { confirmer, replacements }: CreatedRequest,
   waiter: Waiter | null,
   signal: AbortSignal,
   obtain: (token: number | null) => Grant | Promise<Grant | null>,
 ): Promise<Grant> {
-  const { caller, claim } = acquisition;
-  const request = encodeWatch({ kind: "claim", session: confirmer.lease.id, claim });
+  const { caller, requestNumber } = acquisition;
+  const request = encodeWatch({ kind: "claim", session: confirmer.lease.id, claim: requestNumber });
   let startCount = 0;
   const start = (): Uint8Array => {
     startCount += 1;
@@ -183,7 +195,7 @@ export async function watchClaim<Grant>(
       const { state, token } = event.status;
       if (state === "delayed") await reportDelay(acquisition, confirmer, signal);
       if (state === "queued" || state === "delayed") continue;
-      // A claim that has left its queue ends with the error of its deadline.
+      // A lock request that has left its queue ends with the error of its deadline.
       if (state === "none" && waiter !== null && waiter.state !== "waiting") continue;
       // Lock rule 2.
       const isOwnCluster = startCount === 1 && lineageOf(caller).replacements === replacements;
@@ -195,16 +207,16 @@ export async function watchClaim<Grant>(
 }
 
 /**
- * Calls `onDelayed` if the claim still waits for the end of a lock delay. Reads the status again:
+ * Calls `onDelayed` if the lock request still waits for the end of a lock delay. Reads the status again:
  * the events of a watch have no log time, so they do not say how much of the delay remains.
  */
 async function reportDelay(
-  { caller, claim, onDelayed }: Acquisition,
-  { lease }: ClaimConfirmer,
+  { caller, requestNumber, onDelayed }: Acquisition,
+  { lease }: RequestConfirmer,
   signal: AbortSignal,
 ): Promise<void> {
   if (onDelayed === undefined) return;
-  const query = encodeQuery({ kind: "claim", session: lease.id, claim });
+  const query = encodeQuery({ kind: "claim", session: lease.id, claim: requestNumber });
   const reply = await caller.read(LOCK_MACHINE, query, { timeoutMs: 0, signal });
   const answer = decodeAnswer(reply.bytes);
   if (answer.kind !== "claim") throw unexpectedAnswerError("claim", answer.kind);
@@ -212,14 +224,17 @@ async function reportDelay(
   if (state === "delayed") onDelayed(Math.max(0, untilMs - reply.logTimeMs));
 }
 
-/** Starts the deadline of a granted claim (lock rule 7). If the session has ended, the claim has the state `none`. */
+/**
+ * Starts the deadline of a granted lock request (lock rule 7). If the session has ended, the request has the state
+ * `none`.
+ */
 export async function collectGrant(
-  { caller, claim }: Acquisition,
-  { lease }: ClaimConfirmer,
+  { caller, requestNumber }: Acquisition,
+  { lease }: RequestConfirmer,
   options: CallOptions,
-): Promise<{ readonly result: ClaimResult; readonly sentAt: LeaseTime }> {
+): Promise<{ readonly result: AcquireResult; readonly sentAt: LeaseTime }> {
   const sentAt = lease.clock.read();
-  const reply = await caller.call(DEADLINE_ADDRESS, encodeCommand({ kind: "collect", claim }), options);
+  const reply = await caller.call(DEADLINE_ADDRESS, encodeCommand({ kind: "collect", claim: requestNumber }), options);
   const result = decodeResult(reply.bytes);
   if (result.kind !== "claim" && result.kind !== "lease") throw unexpectedAnswerError("collect", result.kind);
   return { result, sentAt };

@@ -13,14 +13,14 @@ import { unexpectedAnswerError } from "./errors.ts";
  * set a clock, the state of the locks is corrected within this time.
  */
 export const CHECK_MS = 1000;
-/** Time in milliseconds after which a failed request to confirm or cancel claims is repeated. */
+/** Time in milliseconds after which a failed command to confirm or cancel lock requests is repeated. */
 export const RETRY_MS = 200;
 
-/** The part of a held lock that a `ClaimConfirmer` uses. */
-export interface ConfirmedClaim {
+/** The part of a held lock that a `RequestConfirmer` uses. */
+export interface ConfirmedRequest {
   readonly claim: number;
   /**
-   * Handles the status that the log reported for the claim. `sent` is the time at which the client
+   * Handles the status that the log reported for the lock request. `sent` is the time at which the client
    * asked for the status, and `logTimeMs` that of the answer.
    */
   handleStatus(status: ClaimStatus, sent: LeaseTime, logTimeMs: number): void;
@@ -36,19 +36,19 @@ export interface ConfirmedClaim {
  * Each confirmation is valid for a limited time. If the client can no longer reach the log, this
  * time ends before the log grants the locks to another session.
  */
-export class ClaimConfirmer {
+export class RequestConfirmer {
   readonly lease: SessionLease;
   readonly caller: Caller;
   readonly clock: Clock;
   readonly dequeuer: Dequeuer;
   /**
-   * The error of the last failed request to confirm or cancel claims; null after a successful
+   * The error of the last failed command to confirm or cancel lock requests; null after a successful
    * confirmation.
    */
   lastError: unknown = null;
   /** Whether the log has answered for a newer session. `lease.ended` may abort only later. */
   isReplaced = false;
-  readonly #claims = new Set<ConfirmedClaim>();
+  readonly #requests = new Set<ConfirmedRequest>();
   #isConfirming = false;
   #mustConfirmAgain = false;
   #cancelCheck: (() => void) | null = null;
@@ -83,25 +83,25 @@ export class ClaimConfirmer {
     signal.throwIfAborted();
   }
 
-  add(held: ConfirmedClaim): void {
-    this.#claims.add(held);
+  add(held: ConfirmedRequest): void {
+    this.#requests.add(held);
     if (this.#cancelCheck === null) this.#scheduleCheck();
   }
 
-  remove(held: ConfirmedClaim): void {
-    this.#claims.delete(held);
-    if (this.#claims.size === 0) {
+  remove(held: ConfirmedRequest): void {
+    this.#requests.delete(held);
+    if (this.#requests.size === 0) {
       this.#cancelCheck?.();
       this.#cancelCheck = null;
     }
   }
 
   /**
-   * Asks the log for the status of all held claims. If a request is already in progress, asks again
+   * Asks the log for the status of all held lock requests. If a command is already in progress, asks again
    * after it.
    */
   confirm(): void {
-    if (this.#claims.size === 0 || this.lease.ended.aborted) return;
+    if (this.#requests.size === 0 || this.lease.ended.aborted) return;
     this.#mustConfirmAgain = true;
     if (this.#isConfirming) return;
     this.#isConfirming = true;
@@ -112,41 +112,41 @@ export class ClaimConfirmer {
   }
 
   /**
-   * Cancels a claim of this session in the background. Retries until the log has confirmed the
+   * Cancels a lock request of this session in the background. Retries until the log has confirmed the
    * cancellation or the session has ended. The log must not be able to apply the acquire command of
-   * the claim any more.
+   * the request any more.
    *
    * @param delayMs - how long to wait before the first attempt, in milliseconds.
    */
-  withdraw(claim: number, delayMs: number = 0): void {
+  withdraw(requestNumber: number, delayMs: number = 0): void {
     const { ended } = this.lease;
     if (ended.aborted) return;
-    if (delayMs === 0) return void this.#tryWithdraw(claim);
+    if (delayMs === 0) return void this.#tryWithdraw(requestNumber);
     const cancelTimer = this.clock.after(delayMs, () => {
       stopListening();
-      void this.#tryWithdraw(claim);
+      void this.#tryWithdraw(requestNumber);
     });
     const stopListening = onAbort(ended, cancelTimer);
   }
 
-  async #tryWithdraw(claim: number): Promise<void> {
+  async #tryWithdraw(requestNumber: number): Promise<void> {
     const options = { timeoutMs: 0, signal: this.lease.ended };
     try {
-      await this.caller.call(LOCK_MACHINE, encodeCommand({ kind: "cancel", claim }), options);
+      await this.caller.call(LOCK_MACHINE, encodeCommand({ kind: "cancel", claim: requestNumber }), options);
     } catch (error) {
       this.lastError = error;
       if (this.lease.ended.aborted || (error instanceof QuorateError && error.code === "CLOSED")) return;
-      this.withdraw(claim, RETRY_MS);
+      this.withdraw(requestNumber, RETRY_MS);
     }
   }
 
   async #confirmAll(): Promise<void> {
     try {
-      while (this.#mustConfirmAgain && this.#claims.size > 0 && !this.lease.ended.aborted) {
+      while (this.#mustConfirmAgain && this.#requests.size > 0 && !this.lease.ended.aborted) {
         this.#mustConfirmAgain = false;
-        const claims = [...this.#claims];
-        for (let from = 0; from < claims.length; from += CONFIRMED_LIMIT.value) {
-          await this.#confirmClaims(claims.slice(from, from + CONFIRMED_LIMIT.value));
+        const requests = [...this.#requests];
+        for (let from = 0; from < requests.length; from += CONFIRMED_LIMIT.value) {
+          await this.#confirmRequests(requests.slice(from, from + CONFIRMED_LIMIT.value));
         }
         this.lastError = null;
       }
@@ -158,35 +158,39 @@ export class ClaimConfirmer {
     }
   }
 
-  async #confirmClaims(heldClaims: readonly ConfirmedClaim[]): Promise<void> {
-    const claims = heldClaims.map(({ claim }) => claim);
+  async #confirmRequests(heldRequests: readonly ConfirmedRequest[]): Promise<void> {
+    const requestNumbers = heldRequests.map(({ claim }) => claim);
     // Do not wait longer than `ttlMs`: a later answer would contain an expired confirmation.
-    const { statuses, sent, logTimeMs } = await this.fetchStatuses(claims, {
+    const { statuses, sent, logTimeMs } = await this.fetchStatuses(requestNumbers, {
       timeoutMs: this.lease.ttlMs,
       signal: this.lease.ended,
     });
-    heldClaims.forEach((one, index) => one.handleStatus(statuses[index]!, sent, logTimeMs));
+    heldRequests.forEach((one, index) => one.handleStatus(statuses[index]!, sent, logTimeMs));
   }
 
   /**
-   * Asks the log for the status of claims. If the answer is for a newer session, the session of
-   * `lease` has ended, and so have its claims. The result then has the state `none` for each claim.
+   * Asks the log for the status of lock requests. If the answer is for a newer session, the session of
+   * `lease` has ended, and so have its requests. The result then has the state `none` for each request.
    */
   async fetchStatuses(
-    claims: readonly number[],
+    requestNumbers: readonly number[],
     options: CallOptions,
   ): Promise<{ readonly statuses: readonly ClaimStatus[]; readonly sent: LeaseTime; readonly logTimeMs: number }> {
     const { caller, lease } = this;
     const sent = lease.clock.read();
-    const reply = await caller.call(LOCK_MACHINE, encodeCommand({ kind: "confirm", claims }), options);
+    const reply = await caller.call(LOCK_MACHINE, encodeCommand({ kind: "confirm", claims: requestNumbers }), options);
     const result = decodeResult(reply.bytes);
-    if (result.kind !== "confirmed" || result.statuses.length !== claims.length) {
+    if (result.kind !== "confirmed" || result.statuses.length !== requestNumbers.length) {
       throw unexpectedAnswerError("confirm", result.kind);
     }
     const { logTimeMs } = reply;
     if (result.session === lease.id) return { statuses: result.statuses, sent, logTimeMs };
     this.isReplaced = true;
-    return { statuses: claims.map((claim) => ({ claim, state: "none", token: 0, untilMs: 0 })), sent, logTimeMs };
+    return {
+      statuses: requestNumbers.map((claim) => ({ claim, state: "none", token: 0, untilMs: 0 })),
+      sent,
+      logTimeMs,
+    };
   }
 
   #scheduleCheck(): void {
@@ -198,6 +202,6 @@ export class ClaimConfirmer {
   }
 
   #checkAllClocks(): void {
-    for (const claim of [...this.#claims]) claim.checkClocks();
+    for (const request of [...this.#requests]) request.checkClocks();
   }
 }

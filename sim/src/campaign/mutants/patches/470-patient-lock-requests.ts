@@ -1,11 +1,11 @@
 import type { Mutant } from "../mutant.ts";
 
-const FILE = "packages/cluster/src/patient-claims.ts";
+const FILE = "packages/cluster/src/patient-lock-requests.ts";
 
-export const patientClaimBugs: readonly Mutant[] = [
+export const patientLockRequestBugs: readonly Mutant[] = [
   {
     id: "470",
-    what: "A command overtakes the claims that the leader has deferred.",
+    what: "A command overtakes the lock requests that the leader has deferred.",
     patches: [
       {
         file: FILE,
@@ -31,7 +31,7 @@ export const patientClaimBugs: readonly Mutant[] = [
   },
   {
     id: "472",
-    what: "A reply reports the grant of the claim that its session made before.",
+    what: "A reply reports the grant of the lock request that its session made before.",
     patches: [
       {
         file: FILE,

@@ -4,7 +4,7 @@ import { lockMachine } from "@quorate/lock";
 import type { Done } from "@quorate/log";
 import type { Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
-import { patientClaims } from "../../packages/cluster/src/patient-claims.ts";
+import { patientLockRequests } from "../../packages/cluster/src/patient-lock-requests.ts";
 import { want } from "../lock/log-of-one.ts";
 import { TestClock } from "../test-clock.ts";
 import { type Packet, startCluster, type VirtualClient } from "./virtual-cluster.ts";
@@ -44,7 +44,7 @@ test("a contended lock passes on with one slot and no watch", async (t) => {
   assert.deepEqual([watches.packets.length, leader.replica()!.state().watchers], [0, watchers]);
 });
 
-test("the reply to a claim reports a grant that follows soon", async (t) => {
+test("the reply to a lock request reports a grant that follows soon", async (t) => {
   const { world, held, clients } = await start(t, 1);
   const watches = world.record(isLockFrame("watch"));
   const waiting = clients[0]!.lock.acquire("a");
@@ -63,19 +63,19 @@ test("a waiter behind a long hold gets the stored reply, and then watches", asyn
   assert.ok((await waiting).token > held.token);
 });
 
-test("a deferred claim is queued although no command follows it", async (t) => {
+test("a deferred lock request is queued although no command follows it", async (t) => {
   const { cluster, world, clients, countWaiters } = await start(t, 2);
   void clients[0]!.lock.acquire("a").catch(() => undefined);
   await world.until(() => countWaiters() === 1);
   await world.sleep(1);
   let isDeferred = false;
-  cluster.whenReached("claim-deferred", () => (isDeferred = true));
+  cluster.whenReached("lock-request-deferred", () => (isDeferred = true));
   void clients[1]!.lock.acquire("a").catch(() => undefined);
   await world.until(() => countWaiters() === 2, 15);
   assert.ok(isDeferred);
 });
 
-test("a claim that is aborted while its reply is held leaves the queue", async (t) => {
+test("a lock request that is aborted while its reply is held leaves the queue", async (t) => {
   const { world, clients, countWaiters } = await start(t, 1);
   const abort = new AbortController();
   const waiting = clients[0]!.lock.acquire("a", { signal: abort.signal });
@@ -85,7 +85,7 @@ test("a claim that is aborted while its reply is held leaves the queue", async (
   await world.until(() => countWaiters() === 0, 20);
 });
 
-test("only a claim with a second to wait is patient, and only 16 of a client at a time", async (t) => {
+test("only a lock request with a second to wait is patient, and only 16 of a client at a time", async (t) => {
   const { world, held, clients } = await start(t, 1);
   const calls = world.record(isLockFrame("call"));
   const { lock } = clients[0]!;
@@ -98,7 +98,7 @@ test("only a claim with a second to wait is patient, and only 16 of a client at 
   assert.equal(countPatient(), 16);
 });
 
-test("a node that relays a patient claim passes its patience on", async (t) => {
+test("a node that relays a patient lock request passes its patience on", async (t) => {
   const { cluster, world, leader } = await start(t, 0);
   const [follower] = cluster.others(leader);
   const q = cluster.connect({ endpoints: [cluster.endpointOf(follower!.id)] });
@@ -109,7 +109,7 @@ test("a node that relays a patient claim passes its patience on", async (t) => {
   assert.equal(watches.packets.length, 0);
 });
 
-test("a change of leader submits the deferred claims, before a relayed call can overtake them", () => {
+test("a change of leader submits the deferred lock requests, before a relayed call can overtake them", () => {
   const { command, result } = lockMachine.codecs;
   const submitted: Done<Reply>[] = [];
   let changeLeader!: (leader: number) => void;
@@ -118,7 +118,7 @@ test("a change of leader submits the deferred claims, before a relayed call can 
     watch: () => undefined,
     followLeader: (changed) => (changeLeader = changed),
   };
-  const served = patientClaims(new TestClock()).serve!({ group: 1 } as never, replica as never);
+  const served = patientLockRequests(new TestClock()).serve!({ group: 1 } as never, replica as never);
   const acquire = (claim: number): void => {
     const fields = { claim, wants: [want("a")], wait: true, delayMs: 0, sessionTtlMs: 1_000, value: new Uint8Array() };
     const request = { session: 1, number: claim, isPatient: true };
@@ -133,13 +133,13 @@ test("a change of leader submits the deferred claims, before a relayed call can 
   assert.equal(submitted.length, 2);
 });
 
-test("a patient claim that repeats the number of another machine's call gets that call's reply", () => {
+test("a patient lock request that repeats the number of another machine's call gets that call's reply", () => {
   const stored = { bytes: Uint8Array.of(0xf6), revision: 1, logTimeMs: 0 };
   const replica = {
     submit: (...[, , , , done]: Parameters<ServedReplica["submit"]>) => done(null, stored),
     followLeader: () => undefined,
   };
-  const served = patientClaims(new TestClock()).serve!({ group: 1 } as never, replica as never);
+  const served = patientLockRequests(new TestClock()).serve!({ group: 1 } as never, replica as never);
   const fields = { claim: 1, wants: [want("a")], wait: true, delayMs: 0, sessionTtlMs: 1_000, value: new Uint8Array() };
   const request = { session: 1, number: 1, isPatient: true };
   const replies: Reply[] = [];

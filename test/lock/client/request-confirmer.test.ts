@@ -2,25 +2,25 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { lockMachine } from "@quorate/lock";
-import { ClaimConfirmer, RETRY_MS } from "../../../packages/lock/src/client/claim-confirmer.ts";
-import { CONFIRMED_CLAIMS_MAX } from "../../../packages/lock/src/machine/limits.ts";
+import { RequestConfirmer, RETRY_MS } from "../../../packages/lock/src/client/request-confirmer.ts";
+import { CONFIRMED_REQUESTS_MAX } from "../../../packages/lock/src/machine/limits.ts";
 import { LogOfOne, settled, TestCaller } from "../log-of-one.ts";
 import { TestClock } from "../../test-clock.ts";
 
-function setUp(claims = 1) {
+function setUp(count = 1) {
   const clock = new TestClock();
   const caller = new TestCaller(new LogOfOne(), clock, 1);
-  const confirmer = new ClaimConfirmer(caller, clock, caller.lease);
-  const held = Array.from({ length: claims }, (_, index) => {
-    const claim = {
+  const confirmer = new RequestConfirmer(caller, clock, caller.lease);
+  const held = Array.from({ length: count }, (_, index) => {
+    const lockRequest = {
       claim: index + 1,
       statuses: 0,
       checks: 0,
-      handleStatus: () => claim.statuses++,
-      checkClocks: () => claim.checks++,
+      handleStatus: () => lockRequest.statuses++,
+      checkClocks: () => lockRequest.checks++,
     };
-    confirmer.add(claim);
-    return claim;
+    confirmer.add(lockRequest);
+    return lockRequest;
   });
   return { clock, caller, confirmer, held };
 }
@@ -32,7 +32,7 @@ test("one timer lets all locks read their clocks each second, as long as there a
     held.map(({ checks }) => checks),
     [3, 3],
   );
-  for (const claim of held) confirmer.remove(claim);
+  for (const lockRequest of held) confirmer.remove(lockRequest);
   assert.equal(clock.timers, 0);
   confirmer.add(held[0]);
   await clock.pass(1_000);
@@ -66,12 +66,12 @@ test("the checks go on after a listener has thrown in one, because a lock has no
   assert.equal(held[0].checks, 1);
 });
 
-test("many claims are confirmed in as few commands as the limit allows", async () => {
-  for (const [claims, commands] of [
-    [CONFIRMED_CLAIMS_MAX, 1],
-    [CONFIRMED_CLAIMS_MAX + 1, 2],
+test("many lock requests are confirmed in as few commands as the limit allows", async () => {
+  for (const [count, commands] of [
+    [CONFIRMED_REQUESTS_MAX, 1],
+    [CONFIRMED_REQUESTS_MAX + 1, 2],
   ] as const) {
-    const { caller, confirmer, held } = setUp(claims);
+    const { caller, confirmer, held } = setUp(count);
     confirmer.confirm();
     await settled();
     assert.equal(caller.commands.length, commands);

@@ -13,7 +13,7 @@ export interface Holder {
 /** A `HeldLock` or a `LeaseBelief`. */
 type Belief = Pick<HeldLock, "names" | "token" | "revoked" | "remainingMs">;
 
-interface Claim {
+interface Hold {
   readonly client: Holder;
   readonly held: Belief;
   readonly want: Want;
@@ -33,12 +33,12 @@ interface HighestTokens {
  * this class checks that no other client believes that it holds the same lock (I1), and that
  * fencing tokens increase (I2).
  */
-export class LockClaims {
+export class LockHolders {
   readonly #report: Report;
   readonly #coverage: Coverage;
   readonly #observer: Observer;
   readonly #forcedLocks: ForcedLocks;
-  readonly #claimsByLock = new Map<string, Claim[]>();
+  readonly #holdsByLock = new Map<string, Hold[]>();
   readonly #highestTokens = new Map<string, HighestTokens>();
   /** Locks whose last holder lost them or died. */
   readonly #orphaned = new Set<string>();
@@ -55,9 +55,9 @@ export class LockClaims {
     for (const want of wants) {
       const { lock } = want;
       this.#observer.lockHeld(lock, client.id, held.token);
-      const claims = this.#claimsByLock.get(lock) ?? [];
-      if (claims.some((each) => !each.client.process.isAlive)) this.#orphaned.add(lock);
-      this.#claimsByLock.set(lock, [...claims.filter((each) => each.client.process.isAlive), { client, held, want }]);
+      const holds = this.#holdsByLock.get(lock) ?? [];
+      if (holds.some((each) => !each.client.process.isAlive)) this.#orphaned.add(lock);
+      this.#holdsByLock.set(lock, [...holds.filter((each) => each.client.process.isAlive), { client, held, want }]);
     }
     if (held.remainingMs() > 0) this.holderActs(held);
   }
@@ -69,11 +69,11 @@ export class LockClaims {
       return;
     }
     for (const lock of held.names) {
-      const claims = this.#claimsByLock.get(lock) ?? [];
-      const self = claims.find((each) => each.held === held);
+      const holds = this.#holdsByLock.get(lock) ?? [];
+      const self = holds.find((each) => each.held === held);
       if (self === undefined) continue;
       this.#checkFencingToken(lock, self);
-      this.#checkNoOtherHolder(lock, self, claims);
+      this.#checkNoOtherHolder(lock, self, holds);
       if (held.revoked) this.#coverage.hit("lock used after its forced release");
     }
   }
@@ -83,11 +83,11 @@ export class LockClaims {
    * the old holder must no longer believe that it holds the lock.
    */
   checkEndedGrant(lock: string, token: number): void {
-    const claim = this.#claimsByLock
+    const hold = this.#holdsByLock
       .get(lock)
       ?.find(({ held, want }) => held.token === token && want.mode === "exclusive");
-    if (claim === undefined || this.isForced(claim.held)) return;
-    const { client, held } = claim;
+    if (hold === undefined || this.isForced(hold.held)) return;
+    const { client, held } = hold;
     if (!client.process.isAlive || client.process.isStopped) return;
     const remainingMs = held.remainingMs();
     if (remainingMs <= 0) return;
@@ -100,8 +100,8 @@ export class LockClaims {
     for (const lock of held.names) {
       this.#observer.lockGone(lock, id, held.token, lost);
       if (lost) this.#orphaned.add(lock);
-      const otherClaims = (this.#claimsByLock.get(lock) ?? []).filter((each) => each.held !== held);
-      this.#claimsByLock.set(lock, otherClaims);
+      const otherHolds = (this.#holdsByLock.get(lock) ?? []).filter((each) => each.held !== held);
+      this.#holdsByLock.set(lock, otherHolds);
     }
   }
 
@@ -118,7 +118,7 @@ export class LockClaims {
    * a conflicting mode. A resource that checks tokens would refuse such a client. Holders of
    * semaphore permits may act in any order, so their tokens are not checked.
    */
-  #checkFencingToken(lock: string, { client, held: { token }, want: { mode } }: Claim): void {
+  #checkFencingToken(lock: string, { client, held: { token }, want: { mode } }: Hold): void {
     const highest = this.#highestTokens.get(lock) ?? { any: 0, exclusive: 0 };
     const highestConflicting = mode === "exclusive" ? highest.any : mode === "shared" ? highest.exclusive : 0;
     if (token < highestConflicting) {
@@ -130,8 +130,8 @@ export class LockClaims {
   }
 
   /** Checks I1: no other client believes that it holds the lock in an incompatible way. */
-  #checkNoOtherHolder(lock: string, self: Claim, claims: readonly Claim[]): void {
-    const others = claims.filter(({ client: { process }, held }) => {
+  #checkNoOtherHolder(lock: string, self: Hold, holds: readonly Hold[]): void {
+    const others = holds.filter(({ client: { process }, held }) => {
       return (
         held !== self.held && !this.isForced(held) && process.isAlive && !process.isStopped && held.remainingMs() > 0
       );

@@ -2,14 +2,14 @@
  * Lets a contended lock pass on with one slot and no watch (lock rules 5 and 6). It concerns only an `acquire` that its
  * client has marked as patient.
  *
- * 1. A claim that would queue behind an awaited claim is _deferred_: it is submitted just before the next command, which
+ * 1. A lock request that would queue behind an awaited request is _deferred_: it is submitted just before the next command, which
  *    is usually the holder's `release`.
- * 2. If the log queues a claim, it is _awaited_: its reply is held back, and this node watches it.
+ * 2. If the log queues a request, it is _awaited_: its reply is held back, and this node watches it.
  * 3. If the log grants it meanwhile, the reply reports the grant. Otherwise, the client gets the stored reply, and opens a watch.
  *
  * Invariants:
  * - Commands reach the replica in the order of their arrival. To the protocol, a deferral is a delay of the network.
- * - A claim is deferred only while another one waits for one of its locks.
+ * - A request is deferred only while another one waits for one of its locks.
  * - A reply reports only a state that this replica has applied, and its revision is at least the fencing token.
  */
 import { type Clock, type QueuedRequestId, QuorateError } from "@quorate/base";
@@ -27,22 +27,22 @@ const AWAIT_MS = 25;
 const { codecs } = lockMachine;
 
 type Submission = Parameters<ServedReplica["submit"]>;
-type ClaimResult = Extract<LockResult, { kind: "claim" }>;
+type AcquireResult = Extract<LockResult, { kind: "claim" }>;
 
-export function patientClaims(clock: Clock): NodePart {
+export function patientLockRequests(clock: Clock): NodePart {
   return {
     serve(replica, served): ServedReplica {
       if (replica.group !== MAIN_GROUP) return served;
-      const claims = new PatientClaims(clock, served);
-      return { ...served, submit: claims.submit };
+      const requests = new PatientLockRequests(clock, served);
+      return { ...served, submit: requests.submit };
     },
   };
 }
 
-class PatientClaims {
+class PatientLockRequests {
   readonly #clock: Clock;
   readonly #served: ServedReplica;
-  /** The number of awaited claims, by lock. */
+  /** The number of awaited lock requests, by lock. */
   readonly #awaitedCounts = new Map<string, number>();
   #deferred: { readonly wants: readonly Want[]; readonly submission: Submission }[] = [];
   #cancelTimer: (() => void) | null = null;
@@ -59,7 +59,7 @@ class PatientClaims {
     const answer = isPatient ? this.#awaitingGrant(command, done) : this.#afterGrants(machine, command, done);
     const wants = isPatient && this.#awaitedCounts.size > 0 ? findWants(command) : null;
     if (wants !== null && this.#hasWaiterAhead(wants)) {
-      this.#clock.reached?.("claim-deferred");
+      this.#clock.reached?.("lock-request-deferred");
       this.#deferred.push({ wants, submission: [request, releasedTo, machine, command, answer] });
       this.#cancelTimer ??= this.#clock.after(DEFER_MS, this.#submitDeferred);
       return;
@@ -87,13 +87,13 @@ class PatientClaims {
 
   #awaitingGrant(command: Uint8Array, done: Done<Reply>): Done<Reply> {
     return (error, reply) => {
-      const result = error === null ? findQueuedClaim(reply.bytes) : null;
+      const result = error === null ? findQueuedRequest(reply.bytes) : null;
       if (result === null) return done(error, reply);
       const wants = findWants(command) ?? [];
       this.#countAwaited(wants, 1);
-      const awaited = new AwaitedClaim(this.#clock, result, reply, (lastReply) => {
+      const awaited = new AwaitedRequest(this.#clock, result, reply, (lastReply) => {
         this.#countAwaited(wants, -1);
-        // A shared claim, or one for permits, may be granted as soon as it is first.
+        // A shared lock request, or one for permits, may be granted as soon as it is first.
         if (!this.#deferred.every((each) => this.#hasWaiterAhead(each.wants))) this.#submitDeferred();
         done(null, lastReply);
       });
@@ -121,7 +121,7 @@ function findWants(bytes: Uint8Array): readonly Want[] | null {
   }
 }
 
-function findQueuedClaim(bytes: Uint8Array): ClaimResult | null {
+function findQueuedRequest(bytes: Uint8Array): AcquireResult | null {
   try {
     const result = codecs.result.decode(bytes);
     return result.kind === "claim" && result.status.state === "queued" ? result : null;
@@ -131,17 +131,17 @@ function findQueuedClaim(bytes: Uint8Array): ClaimResult | null {
   }
 }
 
-/** A queued claim whose reply is held back until its state changes, or the time is up. */
-class AwaitedClaim {
+/** A queued lock request whose reply is held back until its state changes, or the time is up. */
+class AwaitedRequest {
   readonly #clock: Clock;
-  readonly #result: ClaimResult;
+  readonly #result: AcquireResult;
   readonly #storedReply: Reply;
   readonly #answer: (reply: Reply) => void;
   readonly #cancelTimer: () => void;
   #watcher: ServedWatcher | null = null;
   #isAnswered = false;
 
-  constructor(clock: Clock, result: ClaimResult, storedReply: Reply, answer: (reply: Reply) => void) {
+  constructor(clock: Clock, result: AcquireResult, storedReply: Reply, answer: (reply: Reply) => void) {
     this.#clock = clock;
     this.#result = result;
     this.#storedReply = storedReply;
