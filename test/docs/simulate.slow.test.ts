@@ -44,5 +44,5 @@ test("the guide's scripted pause loses the lock", async () => {
   await using folder = exampleFolder();
   const { code, stderr } = await runExample(folder.path, examplesOf("guide/simulate.md")[1]!, []);
   assert.equal(code, 0, stderr);
-  assert.match(stderr, /locks lost: 1/u);
+  assert.match(stderr, /no failure in 1 run with 1 call, .*locks lost: 1/su);
 });

@@ -133,8 +133,12 @@ export function summarize(
   const missed = Object.keys(conditions)
     .filter((name) => conditions[name] === 0)
     .map((name) => (name === COUNTED.locksLost && locksHeld === 0 ? `${name} (it took none)` : show(name)));
+  const load =
+    calls === undefined
+      ? "without nodes"
+      : `with ${calls} ${calls === 1 ? "call" : "calls"}, of which ${successes} succeeded`;
   return [
-    `simulate: no failure in ${runs} ${runs === 1 ? "run" : "runs"} ${calls === undefined ? "without nodes" : `with ${calls} calls, of which ${successes} succeeded`}`,
+    `simulate: no failure in ${runs} ${runs === 1 ? "run" : "runs"} ${load}`,
     ...(met.length === 0 ? [] : [`  ${met.map(([name, count]) => `${show(name)}: ${count}`).join(", ")}`]),
     ...tally.replies.listServers().map((line) => `  ${line}`),
     ...(neverDue.length === 0 ? [] : [`  These timers never came due: ${neverDue.join(", ")}`]),
