@@ -60,6 +60,14 @@ export async function failsAsShown(folder: string, command: string): Promise<voi
   for (const line of shown!.split("\n")) assert.ok(mask(stdout).includes(mask(line.trim())), `${line}\n${stdout}`);
 }
 
+/** A few seeds take the place of the README's ten minutes. */
+async function searchFindsBug(folder: string, command: string): Promise<void> {
+  const args = command.replace(/--time \S+/u, "--seeds 4").split(" ");
+  const { code, stdout, stderr } = await runIn(folder, "env", "-u", "NODE_TEST_CONTEXT", ...args);
+  assert.equal(code, 1, stdout + stderr);
+  assert.match(stdout, /^U1 in seed \d+: an order was charged twice$/mu);
+}
+
 /** @param source - returns what `npm install` gets in place of the README's tarball. */
 export function testReadme(sourceName: string, source: () => string): void {
   test(
@@ -113,6 +121,7 @@ export function testReadme(sourceName: string, source: () => string): void {
         else if ("script" in step) assert.match(await succeeds(folder, "bash", "-ec", step.script), LEASE_OUTPUT);
         else if ("call" in step) printed.push(await call(step.call));
         else if (step.command.startsWith("npx quorate up")) await up(step.command.split(" ").slice(3));
+        else if (step.command.startsWith("npx quorate simulate")) await searchFindsBug(folder, step.command);
         else if (step.command.startsWith("node --test")) await failsAsShown(folder, step.command);
         else if (step.command.startsWith("node ")) printed.push(await run(step.command));
         else await run(step.command);
