@@ -41,6 +41,17 @@ test("the clock, Intl, clones and objects without a prototype work in a method",
   }
 });
 
+test("a stored bundle of an earlier release still loads if its state reads the clock of Temporal or Intl", async (t) => {
+  const bundle = await bundleSource(t, sourceOf(["c.state.years"], "state: () => ({ years: 987654321 })"));
+  const years = '[Temporal.Now.plainDateISO().year, +new Intl.DateTimeFormat("en", { year: "numeric" }).format()]';
+  const code = bundle.code.replace("987654321", years);
+  await assert.rejects(runBundle(t, { ...bundle, code }).call("r/a", "m0"), { message: /cannot use the clock/u });
+
+  const earlier = runBundle(t, { ...bundle, code: code.replace("guardsAllClocks", "unknownThen") });
+  const [ofTemporal, ofIntl] = await earlier.call("r/a", "m0");
+  assert.ok(ofTemporal >= 2027 && ofIntl >= 2027, `${ofTemporal} and ${ofIntl}`);
+});
+
 test("each spelling of a random number gives another value in each call, and the room stores that value", async (t) => {
   const spellings = [
     "Math.random()",

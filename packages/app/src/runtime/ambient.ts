@@ -2,6 +2,8 @@
 export interface Ambient {
   /** Set while `state`, a migration or a cached function runs. They may run again at any time, and must see the same. */
   isRepeatable: boolean;
+  /** Whether `Temporal.Now` and `Intl` get the clock of `Date`. Stored bundles of 0.8.0 and earlier read the real one there. */
+  guardsAllClocks?: boolean;
   /** Returns a value without the drafts in it. */
   snapshotOf?: (value: unknown) => unknown;
   /** Set by the runner. Stored bundles of 0.8.0 and earlier log their warnings with it. */

@@ -1,4 +1,8 @@
 /** What `import … from "quorate"` gives to a deployed file. Its bundle contains this code, and never the node's. */
+import { ambient } from "./ambient.ts";
+
+ambient().guardsAllClocks = true;
+
 export { refuse } from "@quorate/machine";
 export { MISSING, range } from "../definitions/markers.ts";
 export { cached } from "../definitions/cached.ts";

@@ -55,7 +55,9 @@ export function replaceGlobals(world: World): void {
     }) as never;
   }
   const now = chance("the clock", () => world.dateMs());
-  replaceDerivedClocks(now);
+  // A stored bundle must go on loading, even if its `state` reads one of these.
+  const realNow = Date.now;
+  replaceDerivedClocks(() => (shared.guardsAllClocks === true ? now() : realNow()));
   const replacements = {
     ...Object.fromEntries(Object.entries(FORBIDDEN).map(([name, instead]) => [name, forbid(name, instead)])),
     Date: dateOf(now),
