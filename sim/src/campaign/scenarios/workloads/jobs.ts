@@ -11,7 +11,12 @@ import { WorkerPair } from "./worker-pair.ts";
 import { attempt, isClientDenied, keyTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 const QUEUE = "q";
-const WORK = { concurrency: 3, visibilityTimeoutMs: 1_000, attemptsMax: 3, retryMs: 40, onFailed: () => undefined };
+const WORK = { concurrency: 3, attemptsMax: 3, retryMs: 40, onFailed: () => undefined };
+/**
+ * A claim must outlast two calls: its own, and the one that ends the attempt. Between distant sites, each takes up to
+ * 800 ms if the client may send only one call at a time.
+ */
+const VISIBILITY_MS = { usual: 1_000, distant: 3_000 };
 /** Log time may be faster than true time by the bound on drift. */
 const DRIFT = 0.95;
 
@@ -125,6 +130,7 @@ class Jobs implements Workload {
     const run = this.#run;
     const random = run.random(`jobs of ${client.owner}`);
     const sleep = (ms: number): Promise<void> => new Promise((resolve) => client.process.clock.after(ms, resolve));
+    const visibilityTimeoutMs = run.plan.scenario === "sites" ? VISIBILITY_MS.distant : VISIBILITY_MS.usual;
     let wasServed = false;
     const handle = async ({ data, attempt: number }: Job<number>): Promise<Operation> => {
       const { earliestMs, failures, startsMs } = this.#jobs[data]!;
@@ -133,13 +139,13 @@ class Jobs implements Workload {
         run.fail("Q6", `attempt ${number} of job ${data}, due at ${earliestMs}, follows [${[...startsMs].join("; ")}]`);
       startsMs.set(number, run.world.time.trueMs);
       if (number > 1) run.hit("job tried again");
-      await sleep(run.world.areFaultsActive && random.below(40) === 0 ? 1_100 : random.below(10));
+      await sleep(run.world.areFaultsActive && random.below(40) === 0 ? visibilityTimeoutMs + 100 : random.below(10));
       if (number <= failures) throw new Error("on purpose");
       return operation.increment(`jobs/${data}/done`);
     };
     const work = (): Promise<void> =>
       jobQueue<number>(client, QUEUE)
-        .work(handle, WORK)
+        .work(handle, { ...WORK, visibilityTimeoutMs })
         .catch((error: unknown) => {
           if (wasServed || !isClientDenied(error)) throw error;
           return sleep(200).then(work);
