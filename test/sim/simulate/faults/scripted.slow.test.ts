@@ -85,7 +85,7 @@ test("a process that is killed by the one that it calls repeats its work, in eac
     const begin = () => void (charges = 0);
     const { failure } = await findFailure({ ...SCRIPTED, seed, begin, processes: { provider, shop } });
     assert.equal(failure?.witness, "charged twice");
-    assert.match(failure.faults.join("\n"), /^0\.1\d\d s: shop is killed {2}\(.*scripted\.slow\.test.+\)$/u);
+    assert.match(failure.faults.join("\n"), /^0\.1\d\d s: shop is killed {2}\(.+\.test\..+:\d+\)$/u);
   }
 });
 
