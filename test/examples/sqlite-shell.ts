@@ -5,7 +5,7 @@ import { finished } from "../quorate/command.ts";
 
 /** Starts the example's shell. Its files cannot grow beyond `blocksMax` blocks of 512 bytes. */
 export function startShell(file: string, endpoints: readonly string[], blocksMax: number | "unlimited" = "unlimited") {
-  const command = [process.execPath, fileURLToPath(new URL("shell.mjs", STORE_URL)), file];
+  const command = [process.execPath, fileURLToPath(new URL("../../examples/sqlite/shell.mjs", import.meta.url)), file];
   const child = spawn("sh", ["-c", `ulimit -f ${blocksMax} && exec "$@"`, "sh", ...command], {
     env: { ...process.env, QUORATE_ENDPOINTS: endpoints.join(), SNAPSHOT_BYTES: "1" },
   });
