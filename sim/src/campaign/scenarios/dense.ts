@@ -10,7 +10,9 @@ export const DENSE_KEY = "dense";
 const CLIENTS = 3;
 const WORKERS_PER_WORKLOAD = 4;
 /** The workloads share so many steps, which is enough to judge their mean time. */
-const STEPS = 40;
+const SHARED_STEPS = 40;
+/** Only the lists judge serializability, for which transactions must overlap often. */
+const STEPS_OF_LISTS = 400;
 /** No step begins later than this, and with the default limits none may last longer. Between sites, each time grows by some round trips. */
 const BEGIN = { ms: 1_500, roundTrips: 10 };
 const STEP = { ms: 2_000, roundTrips: 40 };
@@ -30,9 +32,11 @@ export async function runDensePhase(
   const clients = Array.from({ length: CLIENTS }, () => cluster.connect());
   const endMs = run.world.nowMs + BEGIN.ms + BEGIN.roundTrips * rttMs;
   const msMax = STEP.ms + STEP.roundTrips * rttMs;
-  const stepsPerWorker = Math.ceil(STEPS / WORKERS_PER_WORKLOAD / all.length);
   const work = async ([name, step]: NamedStep, worker: number, timed: Timed): Promise<void> => {
     const random = run.random(`dense ${name} ${worker}`);
+    const stepsPerWorker = Math.ceil(
+      (name === "lists" ? STEPS_OF_LISTS : SHARED_STEPS / all.length) / WORKERS_PER_WORKLOAD,
+    );
     const call = async (): Promise<void> =>
       run.countCall(name, await step(clients[worker % CLIENTS]!, random, PATIENT));
     for (let left = stepsPerWorker; left > 0 && run.world.nowMs < endMs; left--) await timed(`a step of ${name}`, call);
