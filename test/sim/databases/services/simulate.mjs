@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { createServer } from "node:http";
 import { findFailure, startPostgres, startRedis } from "quorate/sim";
 import pg from "pg";
+import { syncEachWrite } from "../bugs/programs/helpers.mjs";
 
 const [library, seed, seeds] = process.argv.slice(2);
 const isQueue = ["pg-boss", "bullmq"].includes(library);
@@ -57,8 +58,9 @@ function check() {
   return lost === undefined ? null : `"${lost}" was never mailed`;
 }
 
+// By default, Redis loses queued jobs with its power, as in seed 20 of bullmq.
 const db = ["ioredis", "redis", "bullmq"].includes(library)
-  ? await startRedis()
+  ? await startRedis(isQueue ? { setUp: syncEachWrite } : {})
   : await startPostgres({ setUp: isQueue ? createQueue : createTable });
 const shop = { entry: new URL("shop.mjs", import.meta.url), env: { LIBRARY: library } };
 const { failure, counts } = await findFailure({
