@@ -21,7 +21,7 @@ test("on a full disk, changes that free no space do not use up the shared reserv
   tables.save(1);
   const reservedBytes = disk.bytes("snapshot/shared.space").length;
   disk.bytesMax = disk.bytesUsed;
-  tables.folder.snapshots.space = { isTight: true, snapshotBytesMax: () => disk.bytesMax / 2 };
+  tables.folder.snapshots.space = { needsReserve: () => true, snapshotBytesMax: () => disk.bytesMax / 2 };
   const codes: unknown[] = [];
   const save = (slot: number): void => {
     tables.capture(slot)(false, (error) => {
@@ -44,7 +44,7 @@ test("a checkpoint that fits by the account gets the space of other reserves", (
   const { disk, turns, snapshots } = tables.folder;
   turns.finish((done) => snapshots.reserve.extend(2, 20_000, () => done(null)));
   disk.bytesMax = disk.bytesUsed;
-  snapshots.space = { isTight: true, checkpointsFit: true, snapshotBytesMax: () => Infinity };
+  snapshots.space = { needsReserve: () => true, checkpointsFit: true, snapshotBytesMax: () => Infinity };
   tables.texts.set("key", "x".repeat(10_000));
   const codes: unknown[] = [];
   for (const slot of [1, 2]) {

@@ -11,9 +11,10 @@ const SHRINK_FACTOR = 3 / 4;
 
 /** What the node's account of its disk means for snapshots (rule 65). See `SpaceAccount`. */
 export interface SnapshotSpace {
-  readonly isTight: boolean;
   readonly checkpointsFit: boolean;
   readonly leasedBytesMax: number;
+  /** Whether the next file of `group` may not fit beside the reserves, if it builds on files of `keptBytes`. */
+  needsReserve(group: number, keptBytes: number): boolean;
   /** How large a snapshot may become beside others of these sizes. */
   snapshotBytesMax(otherBytes: readonly number[]): number;
   /** False for the snapshot of a group that is new here, and would overdraw the disk. */
@@ -21,9 +22,9 @@ export interface SnapshotSpace {
 }
 
 export const UNMEASURED_SPACE: SnapshotSpace = {
-  isTight: false,
   checkpointsFit: false,
   leasedBytesMax: Infinity,
+  needsReserve: () => false,
   snapshotBytesMax: () => Infinity,
   admits: () => true,
 };

@@ -379,7 +379,7 @@ export class Snapshots {
     runReads(chooseGuesses(mend, cluster), read, (guessError, choices) => {
       if (guessError !== null) return end(guessError);
       if (this.#shortages.has(group)) this.revokeLeases(() => undefined);
-      const loan = this.#reserves.borrow(group, this.#shortages.has(group) || this.space.isTight);
+      const loan = this.#reserves.borrow(group, this.#shortages.has(group) || this.space.needsReserve(group, 0));
       const writes = writeMended(mend, choices, cluster, limits.chunkBytes);
       const content = { group, writes, read, release: (): void => undefined };
       writeSnapshotFile(disk, path, content, new WritePace(limits.chunkBytes), loan.reserve, (error, written) => {
@@ -414,8 +414,10 @@ export class Snapshots {
     const shortages = rows === undefined ? 0 : (this.#shortages.get(group) ?? 0);
     const merge = rows === undefined ? null : selectMerged(rows, shortages);
     const pin = rows?.base?.pin("merge");
-    const loan = this.#reserves.borrow(group, shortages > 0 || (rows !== undefined && this.space.isTight));
-    const bytesMax = this.#findBytesMax(group) - (merge?.kept?.bytes ?? 0);
+    const keptBytes = merge?.kept?.bytes ?? 0;
+    const mayShare = shortages > 0 || (rows !== undefined && this.space.needsReserve(group, keptBytes));
+    const loan = this.#reserves.borrow(group, mayShare);
+    const bytesMax = this.#findBytesMax(group) - keptBytes;
     const writes = encodeSnapshot(cluster, head, image, merge, limits.chunkBytes);
     const content = { group, writes, check, bytesMax, release: () => image.release() };
     writeSnapshotFile(

@@ -132,6 +132,16 @@ export class DiskSpace implements SnapshotSpace {
     return this.#account.spareSnapshots < 2;
   }
 
+  /**
+   * A small file would cut the shared reserve down to its own size. Its checkpoint would then last as long as that of the
+   * largest group, until the reserve is written again.
+   */
+  needsReserve(group: number, keptBytes: number): boolean {
+    if (!this.isTight) return false;
+    const log = [...this.#context.wal.groups].find((one) => one.group === group);
+    return log === undefined || this.#spaceOf(log).nextBytes - keptBytes > this.#account.unreservedBytes;
+  }
+
   get checkpointsFit(): boolean {
     return this.#account.checkpointsFit;
   }

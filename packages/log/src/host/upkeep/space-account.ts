@@ -82,6 +82,8 @@ export interface SpaceAccount {
   readonly spareSegments: number;
   /** How many checkpoints of the largest group fit beside the reserves. */
   readonly spareSnapshots: number;
+  /** What is free beside the log, the newest snapshots, their reserves and the leases. */
+  readonly unreservedBytes: number;
   /** How much the older snapshots that backups and peers read may take beside the reserves. */
   readonly leasedBytesMax: number;
   /** What checkpoints must regain now; 0 while they can wait. */
@@ -135,6 +137,8 @@ export function balance(facts: SpaceFacts): SpaceAccount {
   const historyBytesMin = canShrink || isPassing ? HISTORY_MARGIN_SHARE * marginBytes : segmentBytes / 2;
   const excessBytes = lastingBytes >= 0 ? 0 : Math.min(next.total, marginBytes / 2 - lastingBytes);
   const missingBytes = Math.max(-slackBytes, isBlocked ? next.largest : 0);
+  const leasedBytesMax = isBlocked ? 0 : Math.max(0, slackBytes) + LEASED_MARGIN_SHARE * marginBytes;
+  const takenBytes = extraLogBytes + saved.withReserves + leasedBytesMax;
   return {
     shortage,
     // The estimates take overwrites for growth, so they are too high while a shortage passes.
@@ -143,7 +147,8 @@ export function balance(facts: SpaceFacts): SpaceAccount {
     // The entries in a segment also add to the next snapshots.
     spareSegments: Math.max(0, Math.floor(slackBytes / segmentBytes) - (OPEN_SEGMENTS - 1)),
     spareSnapshots: isBlocked || slackBytes < 0 ? 0 : Math.floor(slackBytes / Math.max(1, next.largest)),
-    leasedBytesMax: isBlocked ? 0 : Math.max(0, slackBytes) + LEASED_MARGIN_SHARE * marginBytes,
+    unreservedBytes: isBlocked || takenBytes >= usableBytes ? 0 : usableBytes - takenBytes,
+    leasedBytesMax,
     bytesToRegain: Math.max(worthwhileBytes, isPassing ? -slackBytes : 0),
     historyBytesMax: Math.max(historyBytesMin, isBlocked ? 0 : lastingBytes / COPIES),
     deadBytesMax,
