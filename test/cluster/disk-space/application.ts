@@ -1,6 +1,6 @@
 /** An application that keeps values of one size in several kinds of storage, and knows what the manual plans for them. */
 import assert from "node:assert/strict";
-import { hasClass, PersistentMap } from "@quorate/base";
+import { hasClass, PersistentMap, type QuorateError } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
 import { fromReducer } from "@quorate/machine";
 import { jobQueue } from "../../../packages/sdk/src/recipes/job-queue.ts";
@@ -13,6 +13,8 @@ export const SEGMENT_BYTES = 256 * KIB;
 const JOB_BYTES_MAX = SEGMENT_BYTES / 16;
 /** For the key, the revisions and the like. */
 const OVERHEAD_BYTES = 200;
+/** The default time limit of a call. */
+const TIMEOUT_MS = 10_000;
 
 const notes = keyed(
   fromReducer({ name: "notes", version: 1, initial: "", apply: (_state, text) => [text ?? undefined, null] }),
@@ -117,6 +119,8 @@ export class Application {
   readonly values = new Set<Value>();
   /** The size of the keys that the story adds to `kv` by itself. */
   otherBytes = 0;
+  /** The speed at which snapshots must be written to excuse a late write. */
+  checkpointBytesPerMs = Infinity;
   readonly #kinds: readonly Kind[];
   readonly #valueBytes: number;
   #count = 0;
@@ -145,12 +149,33 @@ export class Application {
     return results.includes(true);
   }
 
-  /** Returns whether it was accepted. Fails if it is refused on disks of the planned size. */
+  /** Returns whether it was accepted. Fails if it is refused or late on disks of the planned size. */
   async put({ kind, key, bytes }: Value): Promise<boolean> {
-    if (await isAccepted(DATA[kind].write(this, this.q, key, "x".repeat(bytes)))) return true;
+    const wereDisksBusy = this.#watchCheckpoints();
+    const excuseDelay = (error: QuorateError): false => {
+      if (error.outcome !== "not-applied" || !wereDisksBusy()) throw error;
+      return false;
+    };
+    if (await isAccepted(DATA[kind].write(this, this.q, key, "x".repeat(bytes))).catch(excuseDelay)) return true;
     const [planned, actual] = [Math.round(this.#plannedBytes), majorityBytesOf(this.cluster)];
     assert.ok(planned > actual, `${key} was refused by disks of ${actual} bytes, although the manual plans ${planned}`);
     return false;
+  }
+
+  /**
+   * A write waits for checkpoints until its deadline ("Full disk" in `docs/operating/failures.md`). The returned function
+   * tells whether that has passed, while a majority of the nodes spent most of the time on writing snapshots at full speed.
+   */
+  #watchCheckpoints(): () => boolean {
+    const { world, nodes } = this.cluster;
+    const writtenBytesOf = (node: VirtualNode): number => node.running?.node.host?.status().data?.checkpointBytes ?? 0;
+    const [startMs, before] = [world.nowMs, nodes.map(writtenBytesOf)];
+    return () => {
+      const waitedMs = world.nowMs - startMs;
+      const busyBytes = (waitedMs * this.checkpointBytesPerMs) / 2;
+      const busy = nodes.filter((node, index) => writtenBytesOf(node) - before[index]! >= busyBytes);
+      return Math.round(waitedMs) >= TIMEOUT_MS && 2 * busy.length > nodes.length;
+    };
   }
 
   async delete(values: readonly Value[]): Promise<void> {

@@ -88,6 +88,41 @@ test("a full node that starts again takes no data before it has measured its dis
     remedy: "move",
   }));
 
+test("small checkpoints on a tight, slow disk delay no write by rewriting the shared reserve", () =>
+  tell({
+    seed: 573_331,
+    diskBytes: [7_007_929],
+    groups: 1,
+    isCold: true,
+    kinds: ["reducer", "jobs", "store"],
+    valueBytes: 38_443,
+    writers: 40,
+    traffic: [],
+    waitMs: 1_000,
+    overwrites: true,
+    checkpointBytesPerMs: 1_297,
+    isPunctual: true,
+    remedy: "grow",
+    hasBudgets: true,
+  }));
+
+releaseTest("on slow disks of half the planned size, a write is late only while checkpoints keep them busy", () =>
+  tell({
+    seed: 713_717,
+    diskBytes: [7_939_290, 7_939_290, 7_939_290],
+    groups: 2,
+    isCold: true,
+    kinds: ["kv", "rooms", "reducer", "jobs", "store"],
+    valueBytes: 23_372,
+    writers: 4,
+    traffic: [],
+    waitMs: 1_000,
+    overwrites: true,
+    checkpointBytesPerMs: 697,
+    remedy: "grow",
+  }),
+);
+
 for (const hasBudgets of [false, true])
   test(`backups that vanish stop no write on a small ${hasBudgets ? "budget" : "disk"}`, () =>
     tell({

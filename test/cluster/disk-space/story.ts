@@ -54,6 +54,8 @@ export interface Story {
   readonly overwrites?: boolean;
   /** How fast each file of a snapshot is written. */
   readonly checkpointBytesPerMs?: number | undefined;
+  /** Whether writes must meet their deadline even if that speed is too low for the size of the disks. */
+  readonly isPunctual?: boolean;
   readonly remedy?: Remedy;
   /** Whether `diskBytes` are budgets on large disks. */
   readonly hasBudgets?: boolean;
@@ -90,6 +92,7 @@ export async function tell(story: Story): Promise<void> {
     }
     await cluster.start();
     const application = new Application(cluster, kinds, story.valueBytes);
+    if (!story.isPunctual) application.checkpointBytesPerMs = checkpointBytesPerMs;
     const pauseMs = Math.ceil(waitMs / EVENTS);
     const putExpiring = (_: unknown, event: number) =>
       application.q.kv.put(`login ${event}`, "1", { ttlMs: 20_000 + event * pauseMs });
