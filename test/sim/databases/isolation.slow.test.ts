@@ -38,8 +38,8 @@ const clientOf =
   (transact, level, index) =>
   async (_q, { isLoaded, sleep, hit }) => {
     for (let round = 0; isLoaded(); round++) {
-      const db = await connectPostgres().catch(() => null);
-      // A half-open connection never answers.
+      // A half-open connection never answers. In seed 6 of write skew, that hits a login.
+      const db = await connectPostgres(undefined, { connectionTimeoutMillis: 1000 }).catch(() => null);
       const limit = setTimeout(() => db?.connection.stream.destroy(), 1000);
       try {
         await db?.query(`BEGIN ISOLATION LEVEL ${level}`);

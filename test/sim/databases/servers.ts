@@ -26,9 +26,9 @@ export const CALM = {
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-export async function connectPostgres(url: string = POSTGRES_URL): Promise<pg.Client> {
+export async function connectPostgres(url: string = POSTGRES_URL, options = {}): Promise<pg.Client> {
   // A pending query fails with the same error.
-  const client = new pg.Client(url).on("error", () => undefined);
+  const client = new pg.Client({ connectionString: url, ...options }).on("error", () => undefined);
   await client.connect();
   return client;
 }
