@@ -119,7 +119,7 @@ export class Application {
   readonly values = new Set<Value>();
   /** The size of the keys that the story adds to `kv` by itself. */
   otherBytes = 0;
-  /** The speed at which snapshots must be written to excuse a late write. */
+  /** How fast the disks can write snapshots. With Infinity, no late write is excused. */
   checkpointBytesPerMs = Infinity;
   readonly #kinds: readonly Kind[];
   readonly #valueBytes: number;
@@ -164,7 +164,8 @@ export class Application {
 
   /**
    * A write waits for checkpoints until its deadline ("Full disk" in `docs/operating/failures.md`). The returned function
-   * tells whether that has passed, while a majority of the nodes spent most of the time on writing snapshots at full speed.
+   * tells whether the deadline has passed, and most nodes have written at least half of the snapshot bytes that their
+   * disks allow in that time.
    */
   #watchCheckpoints(): () => boolean {
     const { world, nodes } = this.cluster;

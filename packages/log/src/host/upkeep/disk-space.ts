@@ -133,8 +133,8 @@ export class DiskSpace implements SnapshotSpace {
   }
 
   /**
-   * A small file would cut the shared reserve down to its own size. Its checkpoint would then last as long as that of the
-   * largest group, until the reserve is written again.
+   * A file that fits elsewhere must leave the shared reserve alone. It would cut the reserve down to its own size, and its
+   * checkpoint would end only once the whole reserve is written again.
    */
   needsReserve(group: number, keptBytes: number): boolean {
     if (!this.isTight) return false;
