@@ -179,6 +179,25 @@ test("a lost quorum is named: who answers, who does not, and that no leader is k
   }
 });
 
+test("a call that a new leader holds until its deadline does not blame the election before", async () => {
+  for (const [electionMs, code] of [
+    [500, "DEADLINE"],
+    [Infinity, "NO_LEADER"],
+  ]) {
+    const { clock, cluster, client } = world(1);
+    cluster.leaders = [{ group: 1, node: 1 }];
+    cluster.intercept = ({ kind, id }, connection) => {
+      if (kind === "call" && clock.nowMs() < electionMs)
+        cluster.refuse(connection, id, { code: "NO_LEADER", leader: 0 });
+      return kind === "call";
+    };
+    const call = outcomeOf(client.call("kv", words("a")));
+    await clock.pass(10_000);
+    assert.deepEqual([call.error?.code, call.error.outcome], [code, "not-applied"]);
+    assert.equal(/no leader/iu.test(call.error.message), code === "NO_LEADER", call.error.message);
+  }
+});
+
 test("many that never answer, and are dialled for as long as it takes to try them all, do not keep a client from the one that leads", async () => {
   const DIAL_MS = 1000;
   for (let seed = 0; seed < 12; seed++) {

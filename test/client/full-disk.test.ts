@@ -97,3 +97,14 @@ test("a renewal that waits for disk space holds back no calls, even after the se
     assert.match(error.message, /was refused/u);
   }
 });
+
+test("after a disk shortage, a read without an answer does not blame the disk", async () => {
+  const world = await startShortage(500);
+  const { clock, cluster, client } = world;
+  await errorWithin(clock, 3000, world.unanswered);
+  world.isDiskFull = false;
+  await clock.pass(1000);
+  cluster.intercept = ({ kind }) => kind === "read";
+  const error = await errorWithin(clock, 500, client.read("kv", new Uint8Array(), { timeoutMs: 500 }));
+  assert.equal(error.code, "DEADLINE", error.message);
+});

@@ -89,6 +89,12 @@ export const SESSION_TTL_MS: number = 10_000;
  */
 export const TRY_OTHERS_AFTER_MS: number = 1000;
 
+/**
+ * If a node has refused a call, the client ignores for this many milliseconds that the node reports
+ * itself as the leader. A node may need a second to report that it no longer leads.
+ */
+export const REPORT_DELAY_MS: number = 2000;
+
 /** The default limits. */
 export const CLIENT_LIMITS: ClientLimits = {
   timeoutMs: 10_000,

@@ -20,7 +20,7 @@ import { choosePauseMs, keyedFraction } from "../keyed-random.ts";
 import { type ClientLimits, TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import { type EndpointStatus, Link } from "./link.ts";
 import { OverdueLinks } from "./overdue-links.ts";
-import { type NoAnswerReport, createReport } from "./report.ts";
+import { type NoAnswerReport, createReport, NO_REFUSALS } from "./report.ts";
 import { SpareLinks } from "./spare-links.ts";
 import type { Refusals } from "./refusals.ts";
 import type { Rollback } from "./succession.ts";
@@ -306,8 +306,9 @@ export class Endpoints {
   }
 
   /** Describes why requests to a group get no answer, as far as this client knows. */
-  report(refusals: Refusals): NoAnswerReport {
-    const report = createReport(this.#links, refusals, this.#configured, this.#cluster.refusal);
+  report(refusals: Refusals, group: number = 1): NoAnswerReport {
+    const relevant = refusals.areOfPastElection(this.#links, group) ? NO_REFUSALS : refusals;
+    const report = createReport(this.#links, relevant, this.#configured, this.#cluster.refusal);
     const isLaterRefusal =
       "refused" in report.detail
         ? this.#wasConnected && report.code === "DENIED"

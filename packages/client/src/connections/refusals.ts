@@ -2,7 +2,7 @@ import type { Clock, Code } from "@quorate/base";
 import type { ErrorFrame } from "./dial.ts";
 import { parseCode } from "../retry/final-codes.ts";
 import { choosePauseMs } from "../keyed-random.ts";
-import type { ClientLimits } from "../limits.ts";
+import { type ClientLimits, REPORT_DELAY_MS } from "../limits.ts";
 import type { Link } from "./link.ts";
 
 /**
@@ -33,6 +33,7 @@ export class Refusals {
   count = 0;
   /** Time of the first refusal since the last reply. */
   #firstMs = 0;
+  #lastMs = 0;
   /** Code of the last refused call; null if a reply has arrived since. */
   lastCode: Code | null = null;
   /** No calls are sent before this time. */
@@ -62,9 +63,19 @@ export class Refusals {
     return this.count === 0 ? 0 : this.#clock.nowMs() - this.#firstMs;
   }
 
+  /**
+   * Whether the refusals stem from an election that has ended. A busy leader may hold a retry for long, so no reply
+   * has ended them.
+   */
+  areOfPastElection(links: readonly Link[], group: number): boolean {
+    if (this.lastCode !== "NO_LEADER" || this.#clock.nowMs() - this.#lastMs < REPORT_DELAY_MS) return false;
+    return links.some((link) => link.isUsable && link.leaders?.get(group) === link.node);
+  }
+
   /** Counts a refused call. */
   add({ code }: ErrorFrame): void {
-    if (this.count === 0) this.#firstMs = this.#clock.nowMs();
+    this.#lastMs = this.#clock.nowMs();
+    if (this.count === 0) this.#firstMs = this.#lastMs;
     this.count += 1;
     this.lastCode = parseCode(code);
   }

@@ -7,6 +7,9 @@ export const TWO_CLUSTERS_ADVICE =
   "Check the endpoints. If the new cluster is the right one, restart this program. If emptied nodes were started without --join, stop them all, move their data folders aside, and start them with --join.";
 const TWO_CLUSTERS = ["The endpoints lead to several clusters with separate data.", TWO_CLUSTERS_ADVICE] as const;
 
+type KnownRefusals = Pick<Refusals, "lastCode" | "reasonOf">;
+export const NO_REFUSALS: KnownRefusals = { lastCode: null, reasonOf: () => "" };
+
 /** Explains why requests get no answer. Used in the errors of requests that failed. */
 export interface NoAnswerReport {
   /** The most likely cause. Null if a replica is connected and has not refused the last call. */
@@ -32,7 +35,7 @@ export interface NoAnswerReport {
  */
 export function createReport(
   links: readonly Link[],
-  refusals: Refusals,
+  refusals: KnownRefusals,
   configured?: ReadonlySet<string>,
   clusterRefusal: string = "",
 ): NoAnswerReport {
@@ -86,7 +89,7 @@ function formatName(link: Link): string {
   return link.node === 0 ? link.endpoint : `node ${link.node} at ${link.endpoint}`;
 }
 
-function describeState(link: Link, refusals: Refusals): string {
+function describeState(link: Link, refusals: KnownRefusals): string {
   const why = link.why || refusals.reasonOf(link);
   if (why !== "") return why;
   if (link.state === "dialling") return "did not answer yet";

@@ -85,7 +85,7 @@ export class GroupClient implements Caller {
           onEnd,
         ),
       hasStandby: () => links.endpoints.hasStandby,
-      report: () => links.endpoints.report(links.refusals),
+      report: () => links.endpoints.report(links.refusals, group),
       wakeAt,
     });
     this.#requests = new Requests({
@@ -231,7 +231,7 @@ export class GroupClient implements Caller {
    */
   failWaiting(): void {
     const { endpoints, refusals } = this.links;
-    const { code, words, detail } = endpoints.report(refusals);
+    const { code, words, detail } = endpoints.report(refusals, this.#group);
     const createError = (what: string): QuorateError =>
       new QuorateError(code ?? "NO_REPLICA", "not-applied", `${what}. ${words}`, detail);
     const watchError = createError("The watch found no replica");

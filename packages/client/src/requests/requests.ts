@@ -277,8 +277,10 @@ export class Requests implements RequestOwner {
 
   answered(request: Request, link: Link, reply: Reply): void {
     if (request.shortcut === "taken" && this.#isTooOld(request, link, reply)) return this.lost(request);
-    const { calls, replicas } = this.#options.links;
+    const { calls, replicas, refusals } = this.#options.links;
     if (chooseResponder(request.content) === "leader") calls.handleReply(link);
+    // It may have waited for disk space, which counts as no refusal.
+    if (request.lane === "session") refusals.end(link);
     replicas.handleAnswer(link);
     this.noteRevision(reply.revision);
     if (request.lane === "call") {
@@ -715,7 +717,7 @@ export class Requests implements RequestOwner {
 
   #report(): NoAnswerReport {
     const { endpoints, refusals } = this.#options.links;
-    return endpoints.report(refusals);
+    return endpoints.report(refusals, this.group);
   }
 
   #expire(nowMs: number): void {

@@ -2,7 +2,7 @@ import type { Clock } from "@quorate/base";
 import type { CallLinks } from "./call-links.ts";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Endpoints } from "../connections/endpoints.ts";
-import { TRY_OTHERS_AFTER_MS } from "../limits.ts";
+import { REPORT_DELAY_MS, TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
 import { describeRefusal, type Refusals } from "../connections/refusals.ts";
 
@@ -17,12 +17,6 @@ export interface ReportedLeaderOptions {
   /** Whether all requests go to one replica, which passes them on to the leader if necessary. */
   readonly staysAtOneNode: boolean;
 }
-
-/**
- * If a node has refused a call, the client ignores for this many milliseconds that the node reports
- * itself as the leader. A node may need a second to report that it no longer leads.
- */
-const REPORT_DELAY_MS = 2000;
 
 /**
  * Finds the leader of a keyed group from the reports of the nodes. If the client is connected to
