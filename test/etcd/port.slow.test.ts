@@ -8,6 +8,7 @@ import { connect, createNode, freePorts, restoreSnapshot } from "quorate";
 import { Connection } from "../../packages/etcd/src/node/connection.ts";
 import { lacks } from "../deploy/files.ts";
 import { BIN, quorate as command } from "../quorate/command.ts";
+import { limitMs } from "../real-time.ts";
 import { bytes, Testbed, text } from "./servers.ts";
 
 const key = bytes("a/1");
@@ -74,13 +75,12 @@ test("one node", async (context) => {
     assert.equal((await post("/v3/kv/put", '{"key":"eA=="}', { origin: "https://good.example" })).status, 200);
   });
 
-  await context.test("many streams of one connection each get a large event", async () => {
-    const streams = Array.from({ length: 100 }, () => client.open("Watch"));
+  await context.test("many streams of one connection get a large event, in any order of reading", async () => {
+    const streams = Array.from({ length: 100 }, () => client.open("Watch", limitMs(60_000)));
     for (const stream of streams) stream.send({ create_request: { key } });
     await Promise.all(streams.map(({ responses }) => responses.next()));
     await client.call("Put", { key, value: Buffer.alloc(1_000_000) });
-    for (const { value } of await Promise.all(streams.map(({ responses }) => responses.next())))
-      assert.equal(value!.events.length, 1);
+    for (const { responses } of streams.toReversed()) assert.equal((await responses.next()).value!.events.length, 1);
   });
 
   await context.test("a pipelined call ends with its connection", async () => {

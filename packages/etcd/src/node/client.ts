@@ -13,6 +13,8 @@ import { decodeMessage, encodeFrame, FrameSplitter } from "./protobuf.ts";
  * nobody reads would block all other calls. The window of each stream still bounds the memory.
  */
 const CONNECTION_WINDOW_BYTES = 2 ** 31 - 1;
+/** Beyond this, Node stops reading the socket. Its default of 10 would let a few unread responses block all calls. */
+const CONNECTION_MEGABYTES_MAX = 2_048;
 
 export interface ClientStream<M extends MethodName, R extends MessageName = ResponseName<M>> {
   /** Throws `EtcdError` unless the call ends with success. */
@@ -33,7 +35,11 @@ export class EtcdClient {
   /** @param timeoutMs - for how long the server may be silent during a call; 0 for ever. */
   constructor(url: string, tls: NodeTls = {}, timeoutMs: number = 0) {
     this.#timeoutMs = timeoutMs;
-    this.#session = connect(url, { ...tls, settings: { initialWindowSize: 4 << 20 } });
+    this.#session = connect(url, {
+      ...tls,
+      maxSessionMemory: CONNECTION_MEGABYTES_MAX,
+      settings: { initialWindowSize: 4 << 20 },
+    });
     this.#session.once("connect", (session) => {
       if (!session.destroyed) session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
     });
