@@ -28,6 +28,7 @@ export const SIXTH_RELEASE = "0c18ab4f";
 export const SEVENTH_RELEASE = "0c4bb7a6";
 export const EIGHTH_RELEASE = "f177962b";
 export const NINTH_RELEASE = "5daff65a";
+export const TENTH_RELEASE = "c4e894bb";
 export const RELEASES: readonly Commit[] = [
   FIRST_RELEASE,
   SECOND_RELEASE,
@@ -38,6 +39,7 @@ export const RELEASES: readonly Commit[] = [
   SEVENTH_RELEASE,
   EIGHTH_RELEASE,
   NINTH_RELEASE,
+  TENTH_RELEASE,
 ];
 
 /** Its nodes, clients, commands and manual must work with this checkout. Of the others, only the data must. */
@@ -54,6 +56,7 @@ const BUILDS = {
   [SEVENTH_RELEASE]: { script: "dist", package: "." },
   [EIGHTH_RELEASE]: { script: "dist", package: "." },
   [NINTH_RELEASE]: { script: "dist", package: "." },
+  [TENTH_RELEASE]: { script: "dist", package: "." },
 };
 
 export type Commit = keyof typeof BUILDS;

@@ -1,2 +1,2 @@
 /** The release that this code belongs to. A test compares it with package.json. */
-export const RELEASE = "0.9.0";
+export const RELEASE = "0.10.0";
