@@ -1,7 +1,7 @@
 /**
  * The few globals that every JavaScript platform has (Node, browser, worker) and that pure code may use.
- * Pure packages are compiled with `lib: ES2023` and `types: []`, so what is not here (timers, `console`, `process`,
- * `crypto`, `performance`) does not type check in them: a clock, a random source and a dialler are handed in.
+ * Pure packages are compiled with the language's own `lib` and `types: []`, so what is not here (timers, `console`, `process`,
+ * `crypto`, `performance`, `Temporal`) does not type check in them: a clock, a random source and a dialler are handed in.
  * `AbortSignal.any` is missing because it can leak memory. Use `forwardAbort` of `@quorate/machine` instead.
  */
 

@@ -9,7 +9,7 @@ export const FOR_BROWSERS: BuildOptions & { readonly write: false } = {
   conditions: ["quorate-source"],
   tsconfig: fileURLToPath(new URL("../tsconfig.base.json", import.meta.url)),
   platform: "browser",
-  target: "es2022",
+  target: "es2025",
   // The main build of cbor-x tries `new Function`, which a Content-Security-Policy reports.
   alias: { "cbor-x": "cbor-x/index-no-eval" },
   write: false,

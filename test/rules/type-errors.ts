@@ -17,7 +17,7 @@ const CONFIG = {
     rewriteRelativeImportExtensions: false,
     allowImportingTsExtensions: true,
     noEmit: true,
-    lib: ["ES2025", "ES2026.Json", "DOM"],
+    lib: ["ES2026", "DOM"],
     types: ["node"],
     // A patch may remove the only use of a name.
     noUnusedLocals: false,

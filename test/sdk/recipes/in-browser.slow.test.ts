@@ -37,7 +37,7 @@ test("a page can use all recipes, also if the browser does not trust its origin"
     globalName: "program",
     conditions: ["quorate-source"],
     platform: "browser",
-    target: "es2022",
+    target: "es2025",
     write: false,
   });
   const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments });

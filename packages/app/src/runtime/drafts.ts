@@ -296,11 +296,11 @@ class MapFacade extends Map<unknown, unknown> {
     return this;
   }
 
-  getOrInsert(key: unknown, value: unknown): unknown {
+  override getOrInsert(key: unknown, value: unknown): unknown {
     return this.getOrInsertComputed(key, () => value);
   }
 
-  getOrInsertComputed(key: unknown, compute: (key: unknown) => unknown): unknown {
+  override getOrInsertComputed(key: unknown, compute: (key: unknown) => unknown): unknown {
     if (!this.has(key)) this.set(key, compute(key));
     return this.get(key);
   }

@@ -97,8 +97,8 @@ async function build(folder: string, name: string, minifyIdentifiers: boolean): 
       footer: { js: "return bundle.default;" },
       platform: "neutral",
       mainFields: ["module", "main"],
-      // During a rolling upgrade, nodes of 0.8.0 run the bundle too.
-      target: "node20.19",
+      // During a rolling upgrade, nodes of the last release run the bundle too.
+      target: "node26",
       define: { "process.env.NODE_ENV": '"production"' },
       logOverride: {
         "unsupported-dynamic-import": "error",
