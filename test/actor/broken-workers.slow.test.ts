@@ -33,7 +33,7 @@ async function setUpFlaws(t) {
     };
     if (flaw === "is denied") {
       const callerOf = q.client.groups.callerOf.bind(q.client.groups);
-      const deny = () => Promise.reject(new QuorateError("DENIED", "not-applied", "wrong token"));
+      const deny = () => Promise.reject(new QuorateError("DENIED", "wrong token", { outcome: "not-applied" }));
       q.client.groups.callerOf = (...args) => ({
         session: (options) => callerOf(...args).session(options),
         call: deny,

@@ -154,7 +154,7 @@ test("a worker serves all callers while its nodes know no passes, but never agai
   const { world, startWorker, startCaller, forged } = await setUpRights(t);
   const { q, send } = await startWorker("https://a/");
   const askNode = q.client.askNode.bind(q.client);
-  const refusalOfOldNode = new QuorateError("DENIED", "not-applied", "no", {}, null, undefined, "needs-admin");
+  const refusalOfOldNode = new QuorateError("DENIED", "no", { outcome: "not-applied", reason: "needs-admin" });
   const askOldNode = () => Promise.reject(refusalOfOldNode);
   q.client.askNode = askOldNode;
   const call = startCaller("reader");

@@ -14,12 +14,39 @@ test("every code has a meaning and says what to do", () => {
 
 test("an error carries code, outcome, request and detail", () => {
   const cause = new Error("below");
-  const error = new QuorateError("BURNT", "not-applied", "words", { slot: 3 }, { session: 1, number: 2 }, cause);
+  const error = new QuorateError("BURNT", "words", {
+    outcome: "not-applied",
+    detail: { slot: 3 },
+    request: { session: 1, number: 2 },
+    cause,
+  });
   assert.ok(error instanceof Error);
   assert.deepEqual(
     [error.name, error.code, error.outcome, error.message, error.detail, error.request, error.cause],
     ["QuorateError", "BURNT", "not-applied", "words", { slot: 3 }, { session: 1, number: 2 }, cause],
   );
+});
+
+test("the fields of an error can also be given by position", () => {
+  const fields = { detail: { slot: 3 }, request: { session: 1, number: 2 }, cause: new Error("below") };
+  assert.deepEqual(
+    new QuorateError("REFUSED", "words", {
+      outcome: "applied",
+      detail: fields.detail,
+      request: fields.request,
+      cause: fields.cause,
+      reason: "key-reused",
+    }),
+    new QuorateError("REFUSED", "words", { outcome: "applied", ...fields, reason: "key-reused" }),
+  );
+  const shortest = new QuorateError("DEADLINE", "words", { outcome: "unknown" });
+  assert.deepEqual(shortest, new QuorateError("DEADLINE", "words", { outcome: "unknown" }));
+  assert.deepEqual([shortest.detail, shortest.request, shortest.reason], [{}, null, null]);
+});
+
+test("a message that reads like an outcome is still the message", () => {
+  const { message, outcome } = new QuorateError("REFUSED", "unknown", { outcome: "not-applied" });
+  assert.deepEqual({ message, outcome }, { message: "unknown", outcome: "not-applied" });
 });
 
 const settlement = { bytes: new Uint8Array(0), revision: 0, logTimeMs: 0 };
@@ -52,6 +79,6 @@ test("the words of a settlement stand in its error", () => {
 
 test("only an error whose outcome is unknown says so, also if it quotes another error", () => {
   const quoted = `The claim had no answer. ${SETTLE_HINT}`;
-  assert.equal(new QuorateError("DEADLINE", "unknown", quoted).message, quoted);
-  assert.equal(new QuorateError("DEADLINE", "not-applied", quoted).message, "The claim had no answer.");
+  assert.equal(new QuorateError("DEADLINE", quoted, { outcome: "unknown" }).message, quoted);
+  assert.equal(new QuorateError("DEADLINE", quoted, { outcome: "not-applied" }).message, "The claim had no answer.");
 });

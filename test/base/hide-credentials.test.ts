@@ -26,11 +26,15 @@ test("messages lose their credentials, and nothing else", () => {
 test("neither errors nor the errors that they quote show a password, but a refusal keeps its words", () => {
   const url = `https://ann:${"s3cret".repeat(30)}@host/?key=s3cret`;
   const thrown = new Error(`${"long ".repeat(190)}${url}`);
-  for (const text of [reasonOf(thrown), describeThrown(thrown), new QuorateError("DENIED", "unknown", url).stack])
+  for (const text of [
+    reasonOf(thrown),
+    describeThrown(thrown),
+    new QuorateError("DENIED", url, { outcome: "unknown" }).stack,
+  ])
     assert.doesNotMatch(text, /s3cret/);
   assert.throws(
     () => endpointOf(url),
     ({ code, message }) => code === "BAD_OPTION" && !message.includes("s3cret"),
   );
-  assert.equal(new QuorateError("REFUSED", "not-applied", url).message, url);
+  assert.equal(new QuorateError("REFUSED", url, { outcome: "not-applied" }).message, url);
 });

@@ -17,6 +17,6 @@ test("rule 28: only the engine's own lack of stack or memory stops a replica, al
     { name: "InternalError", message: "out of memory" },
     null,
   ];
-  for (const error of [...others, wrapped(new QuorateError("BAD_COMMAND", "not-applied", ""), 8)])
+  for (const error of [...others, wrapped(new QuorateError("BAD_COMMAND", "", { outcome: "not-applied" }), 8)])
     assert.equal(isResourceFailure(error), false);
 });

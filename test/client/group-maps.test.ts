@@ -8,7 +8,7 @@ import { TestClock } from "../test-clock.ts";
 import { NO_BYTES, track } from "./scripted-nodes.ts";
 
 test("a machine that the main group lacks is unknown only if a node has answered that it has no map", async () => {
-  const refuse = (code) => () => Promise.reject(new QuorateError(code, "not-applied", code));
+  const refuse = (code) => () => Promise.reject(new QuorateError(code, code, { outcome: "not-applied" }));
   for (const [askForMap, code] of [
     [refuse("NO_REPLICA"), "NO_REPLICA"],
     [refuse("NOT_FORMED"), "NOT_FORMED"],
@@ -26,7 +26,7 @@ test("a machine that the main group lacks is unknown only if a node has answered
   }
 });
 
-const errorOf = (code) => new QuorateError(code, "not-applied", code);
+const errorOf = (code) => new QuorateError(code, code, { outcome: "not-applied" });
 const mapOf = (version) => groupMapAnswer.encode(initialGroupMap(version, 2, []));
 
 /** Nodes answer with the next of `answers`, and repeat the last one. The main group answers by machine. */

@@ -8,7 +8,7 @@ import { RangeRouter } from "../../packages/client/src/groups/range-router.ts";
 import { TestClock } from "../test-clock.ts";
 import { NO_BYTES, track } from "./scripted-nodes.ts";
 
-const errorOf = (code) => new QuorateError(code, "not-applied", code);
+const errorOf = (code) => new QuorateError(code, code, { outcome: "not-applied" });
 const hint = (group, revision, from = "", end = "z") => ({ from, end, group, revision });
 
 /** The test answers the requests in `lookups`. `maps` has the maps that the client knows and will get next. */

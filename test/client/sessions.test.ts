@@ -10,7 +10,7 @@ import { TestClock } from "../test-clock.ts";
 import { clientWithSession, NO_BYTES, settledAsApplied, track } from "./scripted-nodes.ts";
 
 const TTL_MS = 9000;
-const errorOf = (code) => new QuorateError(code, "not-applied", code);
+const errorOf = (code) => new QuorateError(code, code, { outcome: "not-applied" });
 
 /** The test answers the session commands in `sent`. */
 function setUp(endsWithClient = true) {

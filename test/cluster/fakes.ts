@@ -30,12 +30,12 @@ export const nothing = (): void => undefined;
 export const bugs = new Bugs({ nowMs: () => Infinity }, ({ cause }) => void Promise.reject(cause));
 
 export function failure(code: Code, outcome: QuorateError["outcome"] = "not-applied"): QuorateError {
-  return new QuorateError(code, outcome, `failed with ${code}`);
+  return new QuorateError(code, `failed with ${code}`, { outcome });
 }
 
 /** The error with which a group aborts an attempt. */
 export function aborting(cause: string, part = 0): QuorateError {
-  return new QuorateError("REFUSED", "not-applied", "refused", { reason: `${cause} ${part} ` });
+  return new QuorateError("REFUSED", "refused", { outcome: "not-applied", detail: { reason: `${cause} ${part} ` } });
 }
 
 /** `outcome` becomes the value of `promise`, or the code of its error. */

@@ -1,21 +1,12 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { FUNCTION_LINES_MAX, tooLong } from "./code-size.ts";
-
-const root = resolve(fileURLToPath(new URL("../..", import.meta.url)));
+import { root, sourceFiles } from "./source-files.ts";
 
 /** Folders with code that must be short. Tests may be longer: many are one long list of cases. */
 const folders = ["packages", "sim", "bench", "examples", "release"];
-
-/** Returns the source files in a folder, without those of installed packages. */
-function sourceFiles(folder: string): string[] {
-  return readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
-    .filter((file) => /\.[cm]?[jt]sx?$/u.test(file) && !/(?:^|[/\\])(?:node_modules|dist)[/\\]/u.test(file))
-    .map((file) => `${folder}/${file}`);
-}
 
 test(`no function has more than ${FUNCTION_LINES_MAX} lines`, () => {
   const found: string[] = [];

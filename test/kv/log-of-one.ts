@@ -151,7 +151,8 @@ export class LogOfOne {
           const events = watcher.pull(bytesMax);
           for (const event of events) yield reply(codecs.event.encode(event));
           if (events.length === 0 && !isCut) await woken;
-          if (signal?.aborted === true) throw new QuorateError("ABORTED", "not-applied", "the signal fired");
+          if (signal?.aborted === true)
+            throw new QuorateError("ABORTED", "the signal fired", { outcome: "not-applied" });
         }
       } finally {
         watcher.close();

@@ -189,7 +189,8 @@ export class TestCaller implements Caller {
     const number = ++this.lastNumber;
     this.commands.push(decoded.kind);
     if (this.heldBack.has(decoded.kind)) await this.go(options.signal, { session: this.lease.id, number });
-    if (this.ended.signal.aborted) throw new QuorateError("SESSION_ENDED", "not-applied", "the session is over");
+    if (this.ended.signal.aborted)
+      throw new QuorateError("SESSION_ENDED", "the session is over", { outcome: "not-applied" });
     return this.reply(lockMachine.codecs.result.encode(this.log.apply(this.lease.id, decoded)));
   }
 
@@ -210,7 +211,7 @@ export class TestCaller implements Caller {
     signal?.addEventListener("abort", stop, { once: true });
     try {
       for (;;) {
-        if (signal?.aborted === true) throw new QuorateError("ABORTED", "not-applied", "the signal fired");
+        if (signal?.aborted === true) throw new QuorateError("ABORTED", "the signal fired", { outcome: "not-applied" });
         const woken = new Promise<void>((resolve) => (wake = resolve));
         const events = watcher.pull(1 << 16);
         for (const event of events) {
@@ -245,7 +246,7 @@ export class TestCaller implements Caller {
       this.waiting.push(resolve);
       signal?.addEventListener(
         "abort",
-        () => reject(new QuorateError("ABORTED", "unknown", "the signal fired", {}, request)),
+        () => reject(new QuorateError("ABORTED", "the signal fired", { outcome: "unknown", request })),
         { once: true },
       );
     });

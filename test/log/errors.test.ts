@@ -14,9 +14,9 @@ test("an error names the node or process to turn to, if that is known, and says 
 });
 
 test("an unreadable image is blamed on the machines, unless Quorate has named another cause", () => {
-  const newer = new QuorateError("LOG_NEWER", "not-applied", "version 9");
+  const newer = new QuorateError("LOG_NEWER", "version 9", { outcome: "not-applied" });
   assert.equal(unreadableImage(1, 5, newer), newer);
   const foreign = Object.assign(new Error("from a user's machine"), { code: "BAD_OPTION" });
-  for (const cause of [new QuorateError("LOG_CORRUPT", "not-applied", "nonsense"), foreign])
+  for (const cause of [new QuorateError("LOG_CORRUPT", "nonsense", { outcome: "not-applied" }), foreign])
     assert.equal(unreadableImage(1, 5, cause).code, "MACHINE_FAULT");
 });

@@ -180,7 +180,7 @@ const COMMANDS = {
 } as const;
 
 const NOT_PERSISTED = new Error("the resource could not store the token");
-const NOT_APPLIED = new QuorateError("REFUSED", "not-applied", "a call within the write was refused");
+const NOT_APPLIED = new QuorateError("REFUSED", "a call within the write was refused", { outcome: "not-applied" });
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);

@@ -124,7 +124,7 @@ export class FakeReplica implements ServedReplica {
 
   activate(force: boolean, done: Done): void {
     setImmediate(() =>
-      done(force ? null : new QuorateError("NOT_ACTIVE", "not-applied", "node 3 is missing"), undefined),
+      done(force ? null : new QuorateError("NOT_ACTIVE", "node 3 is missing", { outcome: "not-applied" }), undefined),
     );
   }
 

@@ -105,9 +105,11 @@ export class ControlledCluster {
   #ask(from: number, node: number, topic: string, content: Uint8Array): ReturnType<AskNode> {
     const isCut = from !== node && this.brokenLink.includes(from) && this.brokenLink.includes(node);
     if (isCut || !this.nodeOf(node).isRunning || this.unanswered.has(node))
-      return Promise.reject(new QuorateError("NO_REPLICA", "unknown", `node ${node} does not answer`));
+      return Promise.reject(new QuorateError("NO_REPLICA", `node ${node} does not answer`, { outcome: "unknown" }));
     if (this.starting.has(node))
-      return Promise.reject(new QuorateError("NOT_FORMED", "not-applied", `node ${node} does not serve yet`));
+      return Promise.reject(
+        new QuorateError("NOT_FORMED", `node ${node} does not serve yet`, { outcome: "not-applied" }),
+      );
     if (topic === TOPICS.report) {
       this.reports++;
       const { report } = this.model.view().nodes.find((each) => each.node === node)!;

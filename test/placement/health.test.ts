@@ -31,7 +31,7 @@ for (const { what, isDrained = false, health, successors } of CASES)
     cluster.nowMs += 120_000;
     if (isDrained) cluster.nodes[0].state = "drained";
     const view = await addHealth(cluster.view(), async (node) => {
-      if (health[node] === undefined) throw new QuorateError("DEADLINE", "unknown", "no answer");
+      if (health[node] === undefined) throw new QuorateError("DEADLINE", "no answer", { outcome: "unknown" });
       return healthReportCodec.encode({ ...HEALTHY, ...health[node] });
     });
     assert.deepEqual(

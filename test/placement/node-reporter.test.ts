@@ -29,7 +29,7 @@ test("a node reports which of its replicas have stopped", () => {
   const cluster = new MemoryCluster();
   cluster.startAll();
   const { host, replica } = cluster.node(cluster.awaitLeader());
-  const error = new QuorateError("DIVERGED", "not-applied", "the results differ");
+  const error = new QuorateError("DIVERGED", "the results differ", { outcome: "not-applied" });
   const reporter = new NodeReporter({
     clock: cluster.time.clock(),
     host: host!,

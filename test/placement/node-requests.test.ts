@@ -54,7 +54,7 @@ function setUp(registered = IDS) {
   };
   const timeOut = (): Promise<never> => {
     nowMs += TIMEOUT_MS;
-    return Promise.reject(new QuorateError("DEADLINE", "unknown", "no answer"));
+    return Promise.reject(new QuorateError("DEADLINE", "no answer", { outcome: "unknown" }));
   };
   const ask: AskNode = (node, ...request) => (cut.has(node) || deaf.has(node) ? timeOut() : answer(node, ...request));
   const requests = new NodeRequests(CONTROLLER, ask, { nowMs: () => nowMs } as Clock);

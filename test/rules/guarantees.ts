@@ -137,8 +137,8 @@ export const GUARANTEES: readonly Removal[] = [
     patches: [
       {
         file: "packages/lock/src/client/errors.ts",
-        anchor: 'error.code, "unknown", message',
-        replacement: 'error.code, "not-applied", message',
+        anchor: 'error.code, message, { outcome: "unknown"',
+        replacement: 'error.code, message, { outcome: "not-applied"',
       },
     ],
     test: "test/sdk/recipes/leased-runs.slow.test.ts",

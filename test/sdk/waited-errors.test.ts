@@ -11,8 +11,8 @@ const OUTAGE = `${UNREACHABLE} ${HALTED} TOO_STALE CLOSED-node`;
 const FULL_OR_LOST = "DISK_FULL MEMORY_FULL SESSION_ENDED LOCK_LOST COMPACTED";
 
 const ERRORS = new Map<string, unknown>([
-  ...codes.map(({ code }) => [code, new QuorateError(code, "not-applied", "")] as const),
-  ["CLOSED-node", new QuorateError("CLOSED", "not-applied", "", { endpoint: "ws://a" })],
+  ...codes.map(({ code }) => [code, new QuorateError(code, "", { outcome: "not-applied" })] as const),
+  ["CLOSED-node", new QuorateError("CLOSED", "", { outcome: "not-applied", detail: { endpoint: "ws://a" } })],
   ["foreign", Object.assign(new Error(), { code: "DEADLINE" })],
 ]);
 

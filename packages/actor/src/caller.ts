@@ -318,6 +318,6 @@ function callError(call: Call, code: Code, reason: string, cause?: unknown): Quo
   const subject = `The call to ${nameActor(definition.name, key)}`;
   // The detail of the cause tells a refused client from a missing right.
   const detail = { ...(cause instanceof QuorateError ? cause.detail : {}), actor: definition.name, key };
-  if (code === "REFUSED") return refusedError(reason, subject, outcome, detail);
-  return new QuorateError(code, outcome, `${subject} failed: ${reason}`, detail, null, cause);
+  if (code === "REFUSED") return refusedError(reason, subject, { outcome, detail });
+  return new QuorateError(code, `${subject} failed: ${reason}`, { outcome, detail, cause });
 }

@@ -121,8 +121,10 @@ export function encodeValue(
     return encodeCbor(value, VALUE_BYTES_MAX);
   } catch (cause) {
     if (cause instanceof SizeExceeded)
-      throw new QuorateError("TOO_LARGE", "not-applied", `${what} has more than ${VALUE_BYTES_MAX} bytes. Split it.`);
-    throw new QuorateError(code, "not-applied", `${what} is invalid: ${reasonOf(cause)}`, {}, null, cause);
+      throw new QuorateError("TOO_LARGE", `${what} has more than ${VALUE_BYTES_MAX} bytes. Split it.`, {
+        outcome: "not-applied",
+      });
+    throw new QuorateError(code, `${what} is invalid: ${reasonOf(cause)}`, { outcome: "not-applied", cause });
   }
 }
 

@@ -201,7 +201,7 @@ export function checkArguments(functionName: string, signature: Signature, value
     }
     if (expected === "") continue;
     const message = `${functionName}: ${name} must be ${expected}. Given: ${show(value)}. Nothing was sent.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { argument: name }, null, cause);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { argument: name }, cause });
   }
   if (values.length > index) refuseSurplus(functionName, Object.keys(signature), values);
 }
@@ -236,7 +236,7 @@ function surplusError(
   const message =
     `${functionName}(${parameters.join(", ")}) cannot obey a further argument (${given}). ` +
     `${isObject && "idempotencyKey" in surplus ? USE_TRANSACT : advice}. Nothing was sent.`;
-  return new QuorateError("BAD_OPTION", "not-applied", message, { argument: index + 1 });
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { argument: index + 1 } });
 }
 
 /**

@@ -30,8 +30,7 @@ export function encodeAnswer<T>(machine: string, codec: Codec<T>, value: T, byte
   }
   throw new QuorateError(
     "TOO_LARGE",
-    "not-applied",
     `The answer of machine "${machine}" has more than ${bytesMax} bytes, the most that one answer may have. Ask for less at once.`,
-    { machine, bytesMax },
+    { outcome: "not-applied", detail: { machine, bytesMax } },
   );
 }

@@ -172,6 +172,36 @@ export const REFUSAL_OF_DETAIL: unique symbol = /* @__PURE__ */ Symbol.for("quor
 /** Ends the message of a request whose outcome is unknown. */
 export const SETTLE_HINT = "Whether it was applied is not known yet: settle() asks the log.";
 
+/** The fields of a new `QuorateError`, besides its code and message. */
+export interface QuorateErrorOptions {
+  /** Whether the request was applied. It has no default, because callers decide by it whether to repeat a call. */
+  readonly outcome: Outcome;
+  /** Numbers and names from the message, for programs to read. */
+  readonly detail?: Detail | undefined;
+  /** The request that failed. */
+  readonly request?: RequestId | null | undefined;
+  /** The error that has led to this one. */
+  readonly cause?: unknown;
+  /** By default, that of `cause`. It is dropped if it belongs to another code. */
+  readonly reason?: Reason | null | undefined;
+}
+
+type NamedArguments = [message: string, options: QuorateErrorOptions];
+type PositionalArguments = [
+  outcome: Outcome,
+  message: string,
+  detail?: Detail | undefined,
+  request?: RequestId | null | undefined,
+  cause?: unknown,
+  reason?: Reason | null | undefined,
+];
+
+function nameArguments(given: NamedArguments | PositionalArguments): NamedArguments {
+  if (typeof given[1] === "object") return given as NamedArguments;
+  const [outcome, message, detail, request, cause, reason] = given as PositionalArguments;
+  return [message, { outcome, detail, request, cause, reason }];
+}
+
 /**
  * The class of all errors that Quorate throws. `code` is stable between releases. The message says
  * what failed, on what, and what to do next.
@@ -193,16 +223,21 @@ export class QuorateError extends Error {
   /** With `REFUSED`: the code and data that were passed to `refuse`, if any. */
   declare readonly refused?: Refusal;
 
-  /** @param reason - by default, that of `cause`. It is dropped if it belongs to another code. */
+  constructor(code: Code, message: string, options: QuorateErrorOptions);
+  /** Takes the fields of `QuorateErrorOptions` by position. */
   constructor(
     code: Code,
     outcome: Outcome,
     message: string,
-    detail: Detail = {},
-    request: RequestId | null = null,
+    detail?: Detail,
+    request?: RequestId | null,
     cause?: unknown,
-    reason: Reason | null = cause instanceof QuorateError ? cause.reason : null,
-  ) {
+    reason?: Reason | null,
+  );
+  constructor(code: Code, ...given: NamedArguments | PositionalArguments) {
+    const [message, options] = nameArguments(given);
+    const { outcome, detail = {}, request = null, cause } = options;
+    const { reason = cause instanceof QuorateError ? cause.reason : null } = options;
     // A message may quote the error of an auxiliary request, whose doubt does not concern this outcome.
     const text = outcome === "unknown" ? `${message}` : `${message}`.replaceAll(` ${SETTLE_HINT}`, "");
     // A refusal has the application's own words, which may be meant for its users and must stay exact.
@@ -223,8 +258,12 @@ export class QuorateError extends Error {
 }
 
 /** Returns the error for a request that was not applied. The reason decides its code. */
-export function errorWithReason(reason: Reason, message: string, detail: Detail = {}, cause?: unknown): QuorateError {
-  return new QuorateError(REASONS[reason].code, "not-applied", message, detail, null, cause, reason);
+export function errorWithReason(
+  reason: Reason,
+  message: string,
+  { detail, cause }: Pick<QuorateErrorOptions, "detail" | "cause"> = {},
+): QuorateError {
+  return new QuorateError(REASONS[reason].code, message, { outcome: "not-applied", detail, cause, reason });
 }
 
 /** What an error code means, and what to do about it: one line each. */

@@ -18,7 +18,9 @@ export function checkLimits(rows: LimitRows, limits: object): void {
     if (typeof value !== "number" || !isInRange(limit, value)) {
       const given = typeof value === "string" ? `the text "${value}"` : String(value);
       const advice = `Give ${describeRange(limit)}. The default is ${limit.default} (${limit.unit})`;
-      throw new QuorateError("BAD_OPTION", "not-applied", `limit ${name}: no node can work with ${given}. ${advice}`);
+      throw new QuorateError("BAD_OPTION", `limit ${name}: no node can work with ${given}. ${advice}`, {
+        outcome: "not-applied",
+      });
     }
   }
 }

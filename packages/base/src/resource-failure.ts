@@ -41,7 +41,7 @@ export function outOfResources(machine: string, cause: unknown): QuorateError {
   const words = isResourceFailure(cause)
     ? `Machine "${machine}" ran out of memory or stack while it read a snapshot. Start the node again with more of it.`
     : `Machine "${machine}" failed on this node while it read a snapshot: ${reasonOf(cause)}. Remove the cause, and start the node again.`;
-  return new QuorateError("OUT_OF_RESOURCES", "not-applied", words, { machine }, null, cause);
+  return new QuorateError("OUT_OF_RESOURCES", words, { outcome: "not-applied", detail: { machine }, cause });
 }
 
 /** Returns an error that a replica handles like a lack of stack, because another one may not meet it. */

@@ -12,7 +12,7 @@ export function refuseAsync<T extends object>(machine: string, owner: T, names: 
     if (!/^\[object (Async|Generator|AsyncGenerator)Function\]$/.test(kind)) continue;
     const what = kind.includes("Async") ? "an async function" : "a generator";
     const words = `Defining machine "${machine}": "${name}" is ${what}. It must return its result at once. Do I/O before the call, and put what you read into the command.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", words, { machine, function: name });
+    throw new QuorateError("BAD_OPTION", words, { outcome: "not-applied", detail: { machine, function: name } });
   }
 }
 

@@ -18,7 +18,7 @@ export function errorAfterWorkEnded(error: unknown): unknown {
 function copyAsApplied(error: QuorateError): QuorateError {
   const warning = "Your function has run, at least in part: check what it did before you repeat the call.";
   const message = `${error.message.replace(` ${SETTLE_HINT}`, "")} (${warning})`;
-  const copy = new QuorateError(error.code, "applied", message, error.detail, null, error);
+  const copy = new QuorateError(error.code, message, { outcome: "applied", detail: error.detail, cause: error });
   Object.setPrototypeOf(copy, Object.getPrototypeOf(error) as object);
   return Object.assign(copy, error, { outcome: "applied", request: null });
 }

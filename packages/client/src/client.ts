@@ -28,11 +28,9 @@ export function createClient(options: ClientOptions): Client {
 
 export function createHostedClient(options: ClientOptions, host: ClientHost): Client {
   if (options.endpoints.length === 0) {
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      "A client needs one endpoint at least, for example ws://127.0.0.1:7001.",
-    );
+    throw new QuorateError("BAD_OPTION", "A client needs one endpoint at least, for example ws://127.0.0.1:7001.", {
+      outcome: "not-applied",
+    });
   }
   const runs = new LeasedRuns();
   const client = new EndpointClient(options, host, runs);

@@ -15,9 +15,8 @@ export function findSizeRefusal(
   if (bytes.length > requestBytesMax)
     return new QuorateError(
       "TOO_LARGE",
-      "not-applied",
       `${what} has ${bytes.length} bytes, the limit is ${requestBytesMax}: it was not sent. Split it, or store it elsewhere and keep a reference here.`,
-      { machine, bytes: bytes.length, bytesMax: requestBytesMax },
+      { outcome: "not-applied", detail: { machine, bytes: bytes.length, bytesMax: requestBytesMax } },
     );
   if (bytes.length <= UNCOUNTED_BYTES_MAX) return null;
   const values = countValues(bytes);

@@ -50,7 +50,7 @@ export class ActorPasses implements NodePart {
   /** A refusal makes the caller ask another node. */
   #issue(request: PassRequest): string {
     const { node } = this.#context;
-    const refuse = (why: string): QuorateError => new QuorateError("NO_REPLICA", "not-applied", why);
+    const refuse = (why: string): QuorateError => new QuorateError("NO_REPLICA", why, { outcome: "not-applied" });
     // The nodes may get their tokens files one by one.
     if (this.#signer === undefined) throw refuse("this node checks no rights: start it with --tokens or --tls");
     // If the refused pass is still valid, its check has not reached this node. A new pass would fail in the same way.
@@ -82,7 +82,7 @@ export class ActorPasses implements NodePart {
 
   async #demandsPasses(): Promise<boolean> {
     const replica = this.#context.mainReplica();
-    if (replica === null) throw new QuorateError("NO_REPLICA", "not-applied", "the node starts or stops");
+    if (replica === null) throw new QuorateError("NO_REPLICA", "the node starts or stops", { outcome: "not-applied" });
     if (hasRule(replica)) return true;
     // A replica that lags must not declare the cluster open.
     const query = kvCodecs.query.encode({ kind: "status" });

@@ -70,11 +70,11 @@ export async function openLocalState<State>(
   const own = node.machines.find((each) => each.name === name);
   if (own === undefined) {
     const message = `local: this node has no machine "${name}". Pass it to createNode in machines`;
-    throw new QuorateError("UNKNOWN_MACHINE", "not-applied", message, { machine: name });
+    throw new QuorateError("UNKNOWN_MACHINE", message, { outcome: "not-applied", detail: { machine: name } });
   }
   if (own.positions !== undefined) {
     const message = `local: machine "${name}" is keyed, so its rooms may be on other nodes. Read them through node.keyed(…)`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { machine: name });
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine: name } });
   }
   if (own.reducer === undefined) throw notAReducer(name);
   const local = new ReducerReader<State>(node, name);
@@ -103,7 +103,7 @@ class ReducerReader<State> implements LocalState<State> {
     const tooLate = (code: "DEADLINE" | "ABORTED", why: string): QuorateError => {
       const advice = code === "DEADLINE" ? ". Check that this node reaches a majority, or allow more time" : "";
       const message = `the wait for the present state of "${this.#name}" has ended: ${why}${advice}`;
-      return new QuorateError(code, "not-applied", message, { machine: this.#name });
+      return new QuorateError(code, message, { outcome: "not-applied", detail: { machine: this.#name } });
     };
     await retryWithin(
       clock,
@@ -152,17 +152,23 @@ class ReducerReader<State> implements LocalState<State> {
       await callback();
     } catch (thrown) {
       const message = `a subscriber of "${this.#name}" threw an error: ${describeThrown(thrown)}. It stays subscribed, and the node continues. Correct the function that subscribe gets`;
-      this.#node.onError(new QuorateError("BAD_OPTION", "not-applied", message, { machine: this.#name }, null, thrown));
+      this.#node.onError(
+        new QuorateError("BAD_OPTION", message, {
+          outcome: "not-applied",
+          detail: { machine: this.#name },
+          cause: thrown,
+        }),
+      );
     }
   }
 }
 
 function notAReducer(machine: string): QuorateError {
   const message = `local: machine "${machine}" was not made by fromReducer of this release, so its state cannot be shared. Use node.machine(…).read`;
-  return new QuorateError("BAD_OPTION", "not-applied", message, { machine });
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
 }
 
 export function notActive(machine: string): QuorateError {
   const message = `machine "${machine}" is not in force yet. Start all voters with it, and if upgrades are manual, run "quorate upgrade activate"`;
-  return new QuorateError("NOT_ACTIVE", "not-applied", message, { machine });
+  return new QuorateError("NOT_ACTIVE", message, { outcome: "not-applied", detail: { machine } });
 }

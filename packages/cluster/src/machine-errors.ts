@@ -39,14 +39,12 @@ export class MachineErrors {
     if (nowMs - (this.#reportedMs.get(key) ?? -Infinity) < REPORT_INTERVAL_MS) return;
     this.#reportedMs.set(key, nowMs);
     this.#report(
-      new QuorateError(
-        "MACHINE_FAULT",
-        "applied",
-        this.lastError,
-        { group, machine, during, revision, ...(room === undefined ? {} : { key: room }) },
+      new QuorateError("MACHINE_FAULT", this.lastError, {
+        outcome: "applied",
+        detail: { group, machine, during, revision, ...(room === undefined ? {} : { key: room }) },
         request,
-        error,
-      ),
+        cause: error,
+      }),
     );
   }
 }

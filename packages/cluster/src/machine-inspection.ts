@@ -94,7 +94,7 @@ export class MachineInspection implements NodePart {
         : this.#take(request.cursor);
     if (download === undefined) {
       const message = `this node no longer has that state of "${request.machine}", because its reader was silent for ${IDLE_MS} ms. Read it again`;
-      throw new QuorateError("COMPACTED", "not-applied", message);
+      throw new QuorateError("COMPACTED", message, { outcome: "not-applied" });
     }
     const { image, version, revision } = download;
     const bytes = image.next(PIECE_BYTES) ?? new Uint8Array(0);
@@ -116,11 +116,11 @@ export class MachineInspection implements NodePart {
     if (active === undefined) throw notActive(machine);
     if (!("shareState" in active.machine)) {
       const message = `the state of machine "${machine}" cannot be read, because it is keyed, or fromReducer has not made it`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message, { machine });
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
     }
     if (this.#downloads.size >= DOWNLOADS_MAX) {
       const message = `this node is sending ${DOWNLOADS_MAX} large states already. Try again in ${IDLE_MS / 1_000} s`;
-      throw new QuorateError("OVERLOADED", "not-applied", message);
+      throw new QuorateError("OVERLOADED", message, { outcome: "not-applied" });
     }
     return { machine, version: active.version, revision: composite.revision, image: active.machine.image() };
   }
@@ -157,7 +157,8 @@ export class MachineInspection implements NodePart {
   /** Returns the replica of the main group once it has applied `revision`. */
   async #catchUp(revision: number): Promise<GroupReplica> {
     const replica = this.#context.mainReplica();
-    if (replica === null) throw new QuorateError("NOT_FORMED", "not-applied", "this node does not serve yet");
+    if (replica === null)
+      throw new QuorateError("NOT_FORMED", "this node does not serve yet", { outcome: "not-applied" });
     await promiseOf<Reply>((done) => replica.read("session", revision, SESSION_MACHINE, REVISION_QUERY, done));
     return replica as GroupReplica;
   }

@@ -89,5 +89,5 @@ function whyNoQuorum(self: number, voters: readonly Member[], peers: readonly Pe
 }
 
 function refusal(code: "NOT_FORMED" | "NO_LEADER" | "NO_REPLICA" | "BAD_OPTION", why: string): QuorateError {
-  return new QuorateError(code, "not-applied", why);
+  return new QuorateError(code, why, { outcome: "not-applied" });
 }

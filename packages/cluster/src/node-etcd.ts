@@ -109,7 +109,9 @@ export class NodeEtcd implements NodePart {
   #answerFacts(): Uint8Array {
     // An empty URL would replace the one that the asker remembers.
     if (this.#ownUrl() === null)
-      throw new QuorateError("NO_REPLICA", "not-applied", `node ${this.#context.node} is starting: ask again`);
+      throw new QuorateError("NO_REPLICA", `node ${this.#context.node} is starting: ask again`, {
+        outcome: "not-applied",
+      });
     return factsCodec.encode(this.#ownFacts());
   }
 

@@ -75,7 +75,7 @@ export class NodeMembers implements NodePart {
     // A removed disk never registers again, and without its site, it would keep a vote outside the primary.
     if (catalog?.standby !== undefined && this.#runsOnRemovedDisk(catalog, node)) {
       const message = `the disk of node ${node} was removed. Stop the node, move its data folder aside, and start it with --join`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
     }
     const entry = catalog === undefined ? undefined : findEntry(catalog, node);
     if (entry?.state === "drained") await this.#changeState(entry, "up");
@@ -87,7 +87,7 @@ export class NodeMembers implements NodePart {
     if (await this.#tryRemoval(change)) return;
     this.#duty.start();
     // As with any change in progress, the error is about this request. The first one goes on.
-    if (isRepeated) throw new QuorateError("NO_REPLICA", "not-applied", this.#waiting.get(change.node)!);
+    if (isRepeated) throw new QuorateError("NO_REPLICA", this.#waiting.get(change.node)!, { outcome: "not-applied" });
   }
 
   async #retry(): Promise<number> {
@@ -140,7 +140,7 @@ export class NodeMembers implements NodePart {
       const message =
         `${nameGroups(groups)} would have no majority without node ${node}, because there is no answer now from ` +
         `${nameNodes(silent)}. Remove, replace or restart what does not answer first`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
     }
     for (const entry of toDrain) await this.#changeState(entry, "drained");
     const refusals = await Promise.all(
@@ -167,7 +167,7 @@ export class NodeMembers implements NodePart {
         quorate.machine(catalogMachine).call(command, TIME_LIMIT),
       );
       if (result.kind === "node" && result.state === null)
-        throw new QuorateError("NO_REPLICA", "not-applied", `node ${node} has just restarted. Try again`);
+        throw new QuorateError("NO_REPLICA", `node ${node} has just restarted. Try again`, { outcome: "not-applied" });
     } catch (error) {
       // Replacing members is a way out of full disks. Step 1 of the next removal drains this node, if it must.
       if (!hasCode(error, "DISK_FULL")) throw error;

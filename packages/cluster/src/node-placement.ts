@@ -160,7 +160,9 @@ export class NodePlacement implements NodePart {
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
     [TOPICS.report]: (content) => {
       if (this.#reporter === null)
-        throw new QuorateError("NOT_FORMED", "not-applied", `node ${this.#context.node} does not serve yet`);
+        throw new QuorateError("NOT_FORMED", `node ${this.#context.node} does not serve yet`, {
+          outcome: "not-applied",
+        });
       const report = this.#reporter.report();
       if (content.length === 0) return nodeReportCodec.encode(report);
       return nodeReportCodec.encode(toBriefReport(report, decodeContent(briefReportRequestCodec, content)));
@@ -209,7 +211,7 @@ export class NodePlacement implements NodePart {
     const replica = replicas().find(({ group }) => group === step.group);
     if (replica === undefined) {
       const message = `node ${node} has no replica of group ${step.group}`;
-      throw new QuorateError("NO_LEADER", "not-applied", message);
+      throw new QuorateError("NO_LEADER", message, { outcome: "not-applied" });
     }
     return new Promise((resolve, reject) =>
       this.#options.startStep(step, replica, (error) => (error === null ? resolve(new Uint8Array(0)) : reject(error))),

@@ -45,7 +45,8 @@ export class EtcdFace {
 
   /** Must be called as often, but apart: its commands wait for seconds if the leader goes. */
   async keepUp(): Promise<void> {
-    if (!this.#store.isConfirmed) throw new QuorateError("NO_LEADER", "not-applied", "etcd's API waits for a leader");
+    if (!this.#store.isConfirmed)
+      throw new QuorateError("NO_LEADER", "etcd's API waits for a leader", { outcome: "not-applied" });
     await this.#store.open();
     await this.#store.resumeLeases();
   }

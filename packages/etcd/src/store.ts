@@ -203,7 +203,7 @@ export class Store {
     const version = replica.state().versions.get(KV_NAME);
     if (version !== undefined && version < ETCD_SINCE) {
       const why = `etcd's API needs version ${ETCD_SINCE} of "${KV_NAME}", which is not in force`;
-      throw new QuorateError("NOT_ACTIVE", "not-applied", `${why}. See: quorate upgrade status`);
+      throw new QuorateError("NOT_ACTIVE", `${why}. See: quorate upgrade status`, { outcome: "not-applied" });
     }
     if (version === undefined || (await this.#query<"status">({ kind: "status" }, "session")).clusterId !== clusterId)
       await this.command({ kind: "open", clusterId });

@@ -64,7 +64,7 @@ export async function replaceFile(
   }
   await syncFolder(dirname(target)).catch((cause: Error) => {
     const message = `${file} was written, but a power loss may undo that: ${cause.message}`;
-    throw new QuorateError("NOT_WRITABLE", "unknown", message, { file }, null, cause);
+    throw new QuorateError("NOT_WRITABLE", message, { outcome: "unknown", detail: { file }, cause });
   });
 }
 
@@ -136,7 +136,10 @@ async function renameToNew(temporary: string, file: string): Promise<void> {
 
 async function refuseExisting(file: string): Promise<void> {
   if ((await lstat(file).catch(nullIfMissing)) === null) return;
-  throw new QuorateError("BAD_OPTION", "not-applied", `${file} already exists: choose another name`, { file });
+  throw new QuorateError("BAD_OPTION", `${file} already exists: choose another name`, {
+    outcome: "not-applied",
+    detail: { file },
+  });
 }
 
 async function isStillAt(path: string, created: Stats): Promise<boolean> {
@@ -153,5 +156,9 @@ function codeOf(error: unknown): string {
 }
 
 function failure(code: "NOT_WRITABLE" | "DISK_FULL", file: string, why: string, cause?: unknown): QuorateError {
-  return new QuorateError(code, "not-applied", `${file} cannot be written: ${why}`, { file }, null, cause);
+  return new QuorateError(code, `${file} cannot be written: ${why}`, {
+    outcome: "not-applied",
+    detail: { file },
+    cause,
+  });
 }

@@ -32,7 +32,7 @@ export function inputName(file: string): string {
 /** Creates the error for input that is refused. `line` is 0 if the fault has no place. */
 export function inputError(file: string, line: number, why: string, field: string = ""): QuorateError {
   const place = [file, ...(line === 0 ? [] : [`line ${line}`]), ...(field === "" ? [] : [field])].join(", ");
-  return new QuorateError("BAD_OPTION", "not-applied", `${place}: ${why}`, { file, line, field });
+  return new QuorateError("BAD_OPTION", `${place}: ${why}`, { outcome: "not-applied", detail: { file, line, field } });
 }
 
 /**
@@ -80,7 +80,7 @@ export function readTextFile(file: string): string {
 export function unreadable(file: string, error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
   const message = `${file} cannot be read: ${(error as Error).message}`;
-  return new QuorateError("BAD_OPTION", "not-applied", message, { file }, null, error);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { file }, cause: error });
 }
 
 /** Unlike `node:readline`, it limits a line, refuses invalid bytes, and ends no line at `\r`. */

@@ -67,9 +67,8 @@ export function kvMachine(limits: Partial<KvLimits> = {}): MachineDefinition<KvS
       if (version > KV_VERSION || version < 1) {
         throw new QuorateError(
           "LOG_NEWER",
-          "not-applied",
           `The image of the key-value store has version ${version}; this program reads up to ${KV_VERSION}. Start a newer program on this node.`,
-          { version, known: KV_VERSION },
+          { outcome: "not-applied", detail: { version, known: KV_VERSION } },
         );
       }
       const state = new EtcdState();

@@ -10,13 +10,11 @@ export function noLeader(group: number, leader: number, outcome: Outcome, reques
   const hint = leader === 0 ? "no leader is known here; ask another node" : `ask node ${leader}`;
   const outcomeAdvice =
     outcome === "unknown" ? "it may still be applied: retry it under the same number" : "nothing was applied";
-  return new QuorateError(
-    "NO_LEADER",
+  return new QuorateError("NO_LEADER", `this node does not lead group ${group}: ${hint} (${outcomeAdvice})`, {
     outcome,
-    `this node does not lead group ${group}: ${hint} (${outcomeAdvice})`,
-    { group, leader },
+    detail: { group, leader },
     request,
-  );
+  });
 }
 
 /**
@@ -26,10 +24,8 @@ export function noLeader(group: number, leader: number, outcome: Outcome, reques
 export function overloaded(group: number, what: string, limit: number, request: RequestId | null): QuorateError {
   return new QuorateError(
     "OVERLOADED",
-    "not-applied",
     `group ${group} is overloaded: the limit ${what}=${limit} is reached. Retry a little later`,
-    { group, what, limit },
-    request,
+    { outcome: "not-applied", detail: { group, what, limit }, request },
   );
 }
 
@@ -46,11 +42,9 @@ export function tooLarge(
 ): QuorateError {
   return new QuorateError(
     "TOO_LARGE",
-    "not-applied",
     `a command for group ${group} has ${bytes} bytes, and node ${node} accepts at most ${bytesMax}: split the command, ` +
       `or restart the nodes with a higher commandBytesMax`,
-    { group, bytes, bytesMax, node },
-    request,
+    { outcome: "not-applied", detail: { group, bytes, bytesMax, node }, request },
   );
 }
 
@@ -61,39 +55,37 @@ export function tooLarge(
 export function limitsTooLow(node: number, bytes: number): QuorateError {
   return new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `node ${node} cannot start: its log holds an entry of ${bytes} bytes, and segmentBytes and unitBytesMax allow less. ` +
       `Start it with its previous limits, and lower them after the next checkpoint`,
-    { node, bytes },
+    { outcome: "not-applied", detail: { node, bytes } },
   );
 }
 
 /** Creates the error for a request whose numbers or names are invalid. */
 export function malformed(group: number, why: string, request: RequestId): QuorateError {
-  return new QuorateError(
-    "BAD_COMMAND",
-    "not-applied",
-    `group ${group} refused a malformed request: ${why}`,
-    { group },
+  return new QuorateError("BAD_COMMAND", `group ${group} refused a malformed request: ${why}`, {
+    outcome: "not-applied",
+    detail: { group },
     request,
-  );
+  });
 }
 
 /** Creates the error for an operator's request that the engine refused. Nothing was changed. */
 export function requestRefused(group: number, leader: number, leads: boolean, { why, isBusy }: Refusal): QuorateError {
   const words = `group ${group} refused the request: ${why}`;
-  if (leads && isBusy === true) return errorWithReason("leader-busy", words, { group, leader });
-  return new QuorateError(leads ? "BAD_OPTION" : "NO_LEADER", "not-applied", words, { group, leader });
+  if (leads && isBusy === true) return errorWithReason("leader-busy", words, { detail: { group, leader } });
+  return new QuorateError(leads ? "BAD_OPTION" : "NO_LEADER", words, {
+    outcome: "not-applied",
+    detail: { group, leader },
+  });
 }
 
 /** Creates the error for a write while the log waits for disk space. Reads still work. */
 export function writesPaused(group: number, request: RequestId): QuorateError {
   return new QuorateError(
     "DISK_FULL",
-    "not-applied",
     `group ${group} refuses writes, because too few of its nodes have disk space. "quorate status" says how much data to delete, or space to add; writes then resume by themselves`,
-    { group },
-    request,
+    { outcome: "not-applied", detail: { group }, request },
   );
 }
 
@@ -101,10 +93,8 @@ export function writesPaused(group: number, request: RequestId): QuorateError {
 export function writesWait(group: number, request: RequestId): QuorateError {
   return new QuorateError(
     "OVERLOADED",
-    "not-applied",
     `group ${group} delays writes until checkpoints have regained disk space. Retry a little later; larger disks make this rarer`,
-    { group },
-    request,
+    { outcome: "not-applied", detail: { group }, request },
   );
 }
 
@@ -112,10 +102,8 @@ export function writesWait(group: number, request: RequestId): QuorateError {
 export function memoryFull(group: number, node: number, request: RequestId): QuorateError {
   return new QuorateError(
     "MEMORY_FULL",
-    "not-applied",
     `group ${group} refuses writes that need memory, because the memory of node ${node} is full, and the others are no quorum. Restart the node with more memory, or delete data that stays in memory, such as keys of kv; writes resume by themselves`,
-    { group, node },
-    request,
+    { outcome: "not-applied", detail: { group, node }, request },
   );
 }
 
@@ -129,10 +117,8 @@ export function readsTooMuch(
 ): QuorateError {
   return new QuorateError(
     "MEMORY_FULL",
-    "not-applied",
     `the command would read about ${bytes} bytes of group ${group} from disk, and the memory of node ${node} allows ${bytesMax} for one command. Give its ranges a limit, or split it into several commands`,
-    { group, node, bytes, bytesMax },
-    request,
+    { outcome: "not-applied", detail: { group, node, bytes, bytesMax }, request },
   );
 }
 
@@ -144,21 +130,20 @@ export function checkpointAborted(group: number): QuorateError {
   const words =
     `the last checkpoint of group ${group} took too long and was aborted. Nothing is lost, but the next start applies the log ` +
     `since the previous checkpoint again, which takes a while. Raise closeMsMax to wait longer`;
-  return new QuorateError("CLOSED", "not-applied", words, { group });
+  return new QuorateError("CLOSED", words, { outcome: "not-applied", detail: { group } });
 }
 
 export function mendAborted(group: number): QuorateError {
   const words = `the snapshot of group ${group} is not mended, because the replica has stopped or is getting another one`;
-  return new QuorateError("TOO_STALE", "not-applied", words, { group });
+  return new QuorateError("TOO_STALE", words, { outcome: "not-applied", detail: { group } });
 }
 
 /** Creates the error for the download of a snapshot that a newer one has replaced, or that a stopping replica gave up. */
 export function snapshotGone(group: number, slot: number): QuorateError {
   return new QuorateError(
     "COMPACTED",
-    "not-applied",
     `the snapshot of group ${group} at slot ${slot} is no longer kept: start the download again`,
-    { group, slot },
+    { outcome: "not-applied", detail: { group, slot } },
   );
 }
 
@@ -167,14 +152,14 @@ export function snapshotRevoked(group: number, node: number, slot: number): Quor
   const words =
     `node ${node} has dropped the snapshot of group ${group} during the backup, because writes needed its disk space. ` +
     `Save again when fewer clients write, or double the node's disk space`;
-  return new QuorateError("COMPACTED", "not-applied", words, { group, node, slot });
+  return new QuorateError("COMPACTED", words, { outcome: "not-applied", detail: { group, node, slot } });
 }
 
 /** Creates the error for a download that has found damage. Clients retry this code, and the repair has begun. */
 export function snapshotDamaged(group: number, slot: number, damage: QuorateError): QuorateError {
   const { file = "a file", offset = 0 } = damage.detail;
   const words = `the snapshot of group ${group} at slot ${slot} is damaged (${String(file)} at offset ${String(offset)}), and is being replaced: start the download again`;
-  return new QuorateError("COMPACTED", "not-applied", words, { group, slot }, null, damage);
+  return new QuorateError("COMPACTED", words, { outcome: "not-applied", detail: { group, slot }, cause: damage });
 }
 
 /**
@@ -184,9 +169,8 @@ export function snapshotDamaged(group: number, slot: number, damage: QuorateErro
 export function tooStale(group: number, revision: number, wanted: number): QuorateError {
   return new QuorateError(
     "TOO_STALE",
-    "not-applied",
     `this replica of group ${group} is at revision ${revision} and did not reach ${wanted} in time: retry, or ask another node`,
-    { group, revision, wanted },
+    { outcome: "not-applied", detail: { group, revision, wanted } },
   );
 }
 
@@ -194,30 +178,28 @@ export function tooStale(group: number, revision: number, wanted: number): Quora
 export function cannotCatchUp(group: number, slot: number): QuorateError {
   return new QuorateError(
     "TOO_STALE",
-    "not-applied",
     `this replica of group ${group} serves no watches, because it still lacks the chosen slot ${slot}: ask another node`,
-    { group, slot },
+    { outcome: "not-applied", detail: { group, slot } },
   );
 }
 
 /** Creates the error for a request to a closed host, replica or watcher. */
 export function closed(what: string, outcome: Outcome, request: RequestId | null): QuorateError {
-  return new QuorateError("CLOSED", outcome, `${what} is closed: retry here or at another node`, {}, request);
+  return new QuorateError("CLOSED", `${what} is closed: retry here or at another node`, { outcome, request });
 }
 
 /** Creates the error for requests to a replica that has left its group. */
 export function leftGroup(group: number): QuorateError {
   const words = `this node has left group ${group}: ask another node`;
-  return new QuorateError("CLOSED", "not-applied", words, { group });
+  return new QuorateError("CLOSED", words, { outcome: "not-applied", detail: { group } });
 }
 
 /** Creates the error for a data folder that belongs to another cluster or node. */
 export function wrongCluster(found: string, wanted: string): QuorateError {
   return new QuorateError(
     "WRONG_CLUSTER",
-    "not-applied",
     `the data folder belongs to ${found}, but this process was started as ${wanted}: start it with the right folder or name`,
-    { found, wanted },
+    { outcome: "not-applied", detail: { found, wanted } },
   );
 }
 
@@ -236,10 +218,9 @@ export function oldCopy(node: number, why: string): QuorateError {
 export function wiped(node: number, why: string): QuorateError {
   return new QuorateError(
     "WIPED",
-    "not-applied",
     `node ${node} must not vote: ${why}. Restore its latest data folder. If that is lost and the other nodes have a quorum, ` +
       `move this folder aside, and ${adviseJoin("replace", node)}`,
-    { node },
+    { outcome: "not-applied", detail: { node } },
   );
 }
 
@@ -250,19 +231,19 @@ export function adviseJoin(verb: "add" | "replace", node: number | "ID"): string
 
 /** Creates the error for a node that does not belong to a formed cluster. */
 export function notFormed(node: number, why: string): QuorateError {
-  return new QuorateError("NOT_FORMED", "not-applied", `node ${node} does not belong to a cluster: ${why}`, { node });
+  return new QuorateError("NOT_FORMED", `node ${node} does not belong to a cluster: ${why}`, {
+    outcome: "not-applied",
+    detail: { node },
+  });
 }
 
 /** Creates the error for bytes on disk that differ from what was written. */
 export function logCorrupt(file: string, offset: number, why: string, cause?: unknown): QuorateError {
   return new QuorateError(
     "LOG_CORRUPT",
-    "not-applied",
     `${file} is damaged at offset ${offset}: ${why}. Keep the data folder. If the node cannot repair it and the other nodes have a quorum, ` +
       `move the folder aside, and ${adviseJoin("replace", "ID")}. Without a quorum, save all folders (quorate snapshot save --data)`,
-    { file, offset },
-    null,
-    cause,
+    { outcome: "not-applied", detail: { file, offset }, cause },
   );
 }
 
@@ -275,12 +256,16 @@ export function unreadableImage(group: number, slot: number, thrown: unknown): Q
   if (thrown instanceof QuorateError && thrown.code !== "LOG_CORRUPT") {
     const { code, message, detail, cause } = thrown;
     if (code !== "MACHINE_FAULT") return thrown;
-    return new QuorateError(code, "not-applied", `${what}. ${message}`, { ...detail, group, slot }, null, cause);
+    return new QuorateError(code, `${what}. ${message}`, {
+      outcome: "not-applied",
+      detail: { ...detail, group, slot },
+      cause,
+    });
   }
   const words =
     `${what}: the state machines cannot read it (${describeThrown(thrown)}). The checksums hold, so keep the data folder. ` +
     `Start the node with the machines that wrote the snapshot, or with corrected ones`;
-  return new QuorateError("MACHINE_FAULT", "not-applied", words, { group, slot }, null, thrown);
+  return new QuorateError("MACHINE_FAULT", words, { outcome: "not-applied", detail: { group, slot }, cause: thrown });
 }
 
 /**
@@ -289,16 +274,19 @@ export function unreadableImage(group: number, slot: number, thrown: unknown): Q
  */
 export function refusalAfter(failure: QuorateError): QuorateError {
   if (failure.code !== "MACHINE_FAULT") return failure;
-  return new QuorateError("OUT_OF_RESOURCES", "not-applied", failure.message, failure.detail, null, failure);
+  return new QuorateError("OUT_OF_RESOURCES", failure.message, {
+    outcome: "not-applied",
+    detail: failure.detail,
+    cause: failure,
+  });
 }
 
 /** Creates the error for a file in a newer format than this program knows. */
 export function logNewer(file: string, version: number, known: number): QuorateError {
   return new QuorateError(
     "LOG_NEWER",
-    "not-applied",
     `${file} has format version ${version}, and this program supports up to ${known}: start the newer program`,
-    { file, version, known },
+    { outcome: "not-applied", detail: { file, version, known } },
   );
 }
 
@@ -306,12 +294,9 @@ export function logNewer(file: string, version: number, known: number): QuorateE
 export function assertionFailed(node: number, thrown: unknown): QuorateError {
   return new QuorateError(
     "ASSERTION",
-    "not-applied",
     `node ${node} stopped: ${reasonOf(thrown)}. This is a bug in Quorate or a memory error. Keep a copy of the data folder, ` +
       "report the bug with the node's log, and restart the node",
-    { node },
-    null,
-    thrown,
+    { outcome: "not-applied", detail: { node }, cause: thrown },
   );
 }
 
@@ -321,28 +306,27 @@ export function superseded(node: number, peer: number | "arbiter", timeline: num
   const source = peer === 0 ? "its data folder says so" : `${witness} timeline ${timeline}`;
   return new QuorateError(
     "SUPERSEDED",
-    "not-applied",
     `node ${node} must not serve, because a failover has left it behind: ${source}. Move its folder aside, and start ` +
       `the node with --join. Then run quorate node add ${node}. The old folder may hold writes that the failover has lost (quorate snapshot save --data)`,
-    { node },
+    { outcome: "not-applied", detail: { node } },
   );
 }
 
 /** Replaces `superseded` for a node with `autoRejoin` that has just marked its folder. */
 export function mayRejoin(node: number, cause: QuorateError): QuorateError {
   const message = `node ${node} must not serve, because a failover has left it behind. At its next start, it rejoins if that failover has lost nothing`;
-  return new QuorateError("SUPERSEDED", "not-applied", message, { node, rejoin: "marked" }, null, cause);
+  return new QuorateError("SUPERSEDED", message, { outcome: "not-applied", detail: { node, rejoin: "marked" }, cause });
 }
 
 export function cannotRejoin(node: number, why: string): QuorateError {
   const message = `${superseded(node, 0, 0).message}. It cannot rejoin by itself, because ${why}`;
-  return new QuorateError("SUPERSEDED", "not-applied", message, { node });
+  return new QuorateError("SUPERSEDED", message, { outcome: "not-applied", detail: { node } });
 }
 
 /** Ends the start of a node whose next start will set its data aside. `createNode` starts it again at once. */
 export function invitedToRejoin(node: number, timeline: number): QuorateError {
   const message = `node ${node} starts again, to set its data aside and rejoin: timeline ${timeline} has all its writes`;
-  return new QuorateError("SUPERSEDED", "not-applied", message, { node, rejoin: "invited" });
+  return new QuorateError("SUPERSEDED", message, { outcome: "not-applied", detail: { node, rejoin: "invited" } });
 }
 
 /** Whether another start takes the node a step further on its return. */

@@ -27,5 +27,5 @@ export function findMissingMachine(view: View, node: number): QuorateError | nul
   const message =
     `${nameGroups(lacking.map(({ group }) => group))} can have no replica on node ${node}, which lacks version ` +
     `${version} of machine "${machine}". Start it with the release, --machine and --actors of the other nodes (in createNode: machines, actors)`;
-  return new QuorateError(code, "not-applied", message, { node, machine, version });
+  return new QuorateError(code, message, { outcome: "not-applied", detail: { node, machine, version } });
 }

@@ -30,7 +30,9 @@ export async function freePorts(count: number): Promise<number[]> {
   const ports = new Set<number>();
   for (let attempts = 0; ports.size < count; attempts++) {
     if (attempts === 2 * PORT_COUNT)
-      throw new QuorateError("PORT_IN_USE", "not-applied", `only ${ports.size} of ${count} ports are free`);
+      throw new QuorateError("PORT_IN_USE", `only ${ports.size} of ${count} ports are free`, {
+        outcome: "not-applied",
+      });
     const port = drawPort();
     if (await isFree(port)) ports.add(port);
   }

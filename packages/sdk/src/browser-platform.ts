@@ -37,7 +37,7 @@ export function browserPlatform(dialOver: (options: DialWebSocketOptions) => Dia
   const createDial: Platform["createDial"] = ({ cluster = "", token = "", tls }) => {
     if (tls === undefined) return dialOver({ clock, openSocket: browserSocket(), cluster, credential: token });
     const message = "a browser chooses the certificates itself: leave `tls` out, and give wss:// endpoints";
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   };
   const owner = `browser:${name!.toString(16)}`;
   const onWarning = (message: string): void => console.warn(`quorate: ${message}`);

@@ -70,6 +70,7 @@ export {
   type Outcome,
   PersistentMap,
   QuorateError,
+  type QuorateErrorOptions,
   type LeaseTime,
   type Reason,
   type RequestId,

@@ -90,5 +90,5 @@ function addressError(address: unknown, why: string): QuorateError {
   const shownAddress =
     typeof address === "string" ? JSON.stringify(hideCredentials(address).slice(0, 100)) : `a ${typeof address}`;
   const message = `${shownAddress} is not the address of a node: ${why}. Give host:port, as in 127.0.0.1:7401`;
-  return new QuorateError("BAD_OPTION", "not-applied", message);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }

@@ -18,7 +18,7 @@ export function encodeWithKey(
   const key = storedKeyOf(given);
   if (key !== null) return encodeTuple([key, checksumOf(sortedCommand), command]);
   const message = `A call to machine "${machine}": idempotencyKey must be ${USABLE_KEY}. For a call without a key, pass undefined. Nothing was sent.`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message, { argument: "options" });
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { argument: "options" } });
 }
 
 /** A log that takes no keys yet finds no version in the address. */
@@ -28,5 +28,10 @@ export function explainOldLog(error: unknown, machine: string): never {
   const message =
     `A call to machine "${machine}" with an idempotencyKey needs a version of the log that is not in force yet. ` +
     "Complete the upgrade of all nodes (see: quorate upgrade status), and repeat the call.";
-  throw new QuorateError("NOT_ACTIVE", error.outcome, message, error.detail, error.request, error);
+  throw new QuorateError("NOT_ACTIVE", message, {
+    outcome: error.outcome,
+    detail: error.detail,
+    request: error.request,
+    cause: error,
+  });
 }

@@ -59,6 +59,6 @@ async function readPage(
     return namesCodecs.answer.decode(await retryWithin(clock, limits, ask, ({ code }) => !FINAL.has(code)));
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    throw new QuorateError(error.code, "not-applied", error.message, error.detail, null, error);
+    throw new QuorateError(error.code, error.message, { outcome: "not-applied", detail: error.detail, cause: error });
   }
 }

@@ -76,5 +76,5 @@ export async function sendEdit(
     }
   }
   const message = `room ${JSON.stringify(edit.replaceRoom)} has moved, or the session has ended, during each of ${UPLOAD_ATTEMPTS_MAX} uploads. Try again`;
-  throw new QuorateError("OVERLOADED", "not-applied", message);
+  throw new QuorateError("OVERLOADED", message, { outcome: "not-applied" });
 }

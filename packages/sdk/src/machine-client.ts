@@ -144,6 +144,6 @@ export function prepare<T>(machine: string, what: string, run: () => T): T {
   } catch (cause) {
     if (cause instanceof QuorateError) throw cause;
     const message = `The ${what} for machine "${machine}" was not sent: ${cause instanceof Error ? cause.message : describeThrown(cause)}`;
-    throw new QuorateError("BAD_COMMAND", "not-applied", message, { machine }, null, cause);
+    throw new QuorateError("BAD_COMMAND", message, { outcome: "not-applied", detail: { machine }, cause });
   }
 }

@@ -63,7 +63,11 @@ async function* listGroup(
         const message = `room ${JSON.stringify(key)} is too large to read: ${error.message}`;
         throw key === undefined
           ? error
-          : new QuorateError(error.code, error.outcome, message, { ...error.detail, key }, null, error);
+          : new QuorateError(error.code, message, {
+              outcome: error.outcome,
+              detail: { ...error.detail, key },
+              cause: error,
+            });
       }
       if (error.code !== "WRONG_GROUP") throw error;
       for (const range of ranges) router.refused(machine, range);

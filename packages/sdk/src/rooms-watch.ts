@@ -225,6 +225,6 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
     }
     if (checksum === this.#checksum() && from === POSITIONS) return;
     const message = "watchAll: the cursor is damaged, or belongs to another machine or prefix.";
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { argument: "cursor" });
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { argument: "cursor" } });
   }
 }

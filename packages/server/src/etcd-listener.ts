@@ -45,5 +45,5 @@ export async function listenForEtcd(
 }
 
 function badOption(message: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", message);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }

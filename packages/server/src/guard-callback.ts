@@ -22,7 +22,9 @@ export function guardCallback<Argument>(
       await callback(argument);
     } catch (thrown) {
       const message = `${name} threw an error: ${describeThrown(thrown)}. It was called with: ${describe(argument)}. The node continues. Correct the function that createNode gets as ${name}.`;
-      printNodeError(new QuorateError("BAD_OPTION", "not-applied", message, { option: name }, null, thrown));
+      printNodeError(
+        new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { option: name }, cause: thrown }),
+      );
     }
   };
   return (argument) => void run(argument);

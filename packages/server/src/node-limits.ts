@@ -64,8 +64,8 @@ export function nodeLimits(overrides: Readonly<Record<string, number>>): NodeLim
     if (!Object.hasOwn(ROWS, name))
       throw new QuorateError(
         "BAD_OPTION",
-        "not-applied",
         `there is no limit "${name}". The common limits are ${COMMON_NAMES.join(", ")}. docs/reference/limits.md also lists those for experts`,
+        { outcome: "not-applied" },
       );
   }
   checkLimits(ROWS, overrides);

@@ -32,21 +32,22 @@ export function nodeSettings(options: NodeOptions): NodeSettings {
   const { id, leaseMs = 0, electionTimeoutMs = ENGINE_DEFAULTS.electionTimeoutMs } = options;
   const peers = toPeerMap(options.peers);
   if (!Number.isInteger(leaseMs) || (leaseMs !== 0 && !(leaseMs >= 50 && leaseMs <= 60_000))) {
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      `leaseMs must be 0 or a whole number from 50 to 60000, not ${leaseMs}`,
-    );
+    throw new QuorateError("BAD_OPTION", `leaseMs must be 0 or a whole number from 50 to 60000, not ${leaseMs}`, {
+      outcome: "not-applied",
+    });
   }
   const address = options.listen ?? peers.get(id);
   if (address === undefined) {
-    throw new QuorateError("BAD_OPTION", "not-applied", `node ${id} has no address: add it to peers, or set listen`, {
-      node: id,
+    throw new QuorateError("BAD_OPTION", `node ${id} has no address: add it to peers, or set listen`, {
+      outcome: "not-applied",
+      detail: {
+        node: id,
+      },
     });
   }
   if (/[^:/]\/[^\s/]/.test(address)) {
     const message = `a node cannot listen on a path, as in ${address}: set listen to host:port, and let a proxy remove the path`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { address });
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { address } });
   }
   checkAddresses(options, [address, ...peers.values()]);
   checkEtcdOptions(options);
@@ -72,7 +73,7 @@ function checkDiskBudget(bytes: number | undefined, { segmentBytes }: NodeLimits
   const bytesMin = BUDGET_SEGMENTS_MIN * segmentBytes;
   if (bytes === undefined || bytes >= bytesMin) return;
   const message = `a disk budget of ${bytes} bytes leaves no space for data. Give at least ${bytesMin}, which is ${BUDGET_SEGMENTS_MIN} segments of the log`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 /** Browsers send an origin in lower case, without a slash and without a default port. */
@@ -81,7 +82,7 @@ export function originOf(written: string): string {
   if (origin === "null") return origin;
   if (!/^[a-z][a-z\d+.-]*:\/\/[^/?#*@]*$/i.test(origin) || !URL.canParse(origin)) {
     const message = `"${written}" is not an origin. Give the scheme and host of one site, as in https://admin.example.org`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   // `URL` knows no origin for schemes such as `chrome-extension:`.
   return /^https?:/i.test(origin) ? new URL(origin).origin : origin;
@@ -90,10 +91,9 @@ export function originOf(written: string): string {
 function unreachable(node: number, address: string): QuorateError {
   return new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `the other nodes cannot connect to node ${node} at ${address}, because this address stands for their own machine. ` +
       `Add the real address to --peers (peers), as in ${node}=HOST:PORT. To listen on all addresses, set --listen ${address} (listen)`,
-    { node, address },
+    { outcome: "not-applied", detail: { node, address } },
   );
 }
 

@@ -78,6 +78,6 @@ async function runWork(work: Work, signal: AbortSignal, report: Leadership["repo
     const isAbort = hasCode(thrown, "ABORTED") || (thrown instanceof Error && thrown.name === "AbortError");
     if (signal.aborted && isAbort) return;
     const message = `the work of onLeader threw an error: ${describeThrown(thrown)}. It runs again only when this node next begins to lead, so catch errors in it`;
-    report(new QuorateError("BAD_OPTION", "not-applied", message, {}, null, thrown));
+    report(new QuorateError("BAD_OPTION", message, { outcome: "not-applied", cause: thrown }));
   }
 }

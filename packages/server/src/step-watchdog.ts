@@ -126,7 +126,7 @@ function startWatchdog(onError: (error: QuorateError) => void): SharedCall {
   };
   const report = (cause: unknown): void => {
     const words = "a worker thread cannot run, so this node will not log which step of a machine never ends";
-    onError(new QuorateError("BAD_OPTION", "not-applied", words, {}, null, cause));
+    onError(new QuorateError("BAD_OPTION", words, { outcome: "not-applied", cause }));
   };
   try {
     const workerData = { ...call, Field, kinds: CALL_KINDS, afterS: REPORT_AFTER_S, pulseMs: PULSE_MS };

@@ -10,11 +10,12 @@ export function toUserError(error: unknown): QuorateError {
   const message = isWrite ? "A read cannot change the database. Use run." : (error as Error).message;
   const code = isWrite || isFaultOfStatement(error) ? "REFUSED" : "MACHINE_FAULT";
   const detail = { sqliteCode: extendedCodeOf(error) || RESULT.error };
-  return new QuorateError(code, "not-applied", message, detail, null, error);
+  return new QuorateError(code, message, { outcome: "not-applied", detail, cause: error });
 }
 
 export function requireResults({ results, error, sqliteCode }: SqlCommandResult): SqlRunResult[] {
-  if (error !== undefined) throw new QuorateError("REFUSED", "not-applied", error, { sqliteCode: sqliteCode! });
+  if (error !== undefined)
+    throw new QuorateError("REFUSED", error, { outcome: "not-applied", detail: { sqliteCode: sqliteCode! } });
   return results!;
 }
 
@@ -25,5 +26,9 @@ export function notLocked(error: unknown): unknown {
 }
 
 export function restate(error: QuorateError, outcome: Outcome, what: string): QuorateError {
-  return new QuorateError(error.code, outcome, `${what} The cause: ${error.message}`, error.detail, null, error);
+  return new QuorateError(error.code, `${what} The cause: ${error.message}`, {
+    outcome,
+    detail: error.detail,
+    cause: error,
+  });
 }

@@ -47,7 +47,10 @@ function refuseCopies(code: "DISK_FULL" | "MEMORY_FULL" | "OVERLOADED", closesSe
     cluster.stepTraps.intercept(isCopy, code === "OVERLOADED" ? 5 : 1, (copy) => {
       if (code === "MEMORY_FULL" && !copy.needsMemory()) return copy.submit(copy.done);
       if (closesSession) closeSession(cluster, copy);
-      copy.done(new QuorateError(code, "not-applied", "the leader takes no commands now"), undefined as never);
+      copy.done(
+        new QuorateError(code, "the leader takes no commands now", { outcome: "not-applied" }),
+        undefined as never,
+      );
     });
     answerUnknown(first);
   };

@@ -24,11 +24,9 @@ export interface Failure<Config extends WorldConfig = WorldConfig> extends Repro
 export function writeFailure(folder: string, failure: Failure | { readonly text: string }): readonly string[] {
   argument.checkArguments("writeFailure", { folder: argument.text(1), failure: argument.fields({}) }, arguments);
   if (!("trace" in failure))
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      "writeFailure needs the failure that simulate has returned, not a copy.",
-    );
+    throw new QuorateError("BAD_OPTION", "writeFailure needs the failure that simulate has returned, not a copy.", {
+      outcome: "not-applied",
+    });
   // `simulate` hides most fields from printing.
   const fields = Object.getOwnPropertyNames(failure).map((name) => [name, failure[name as keyof Failure]]);
   const { trace, ...repro } = Object.fromEntries(fields) as Failure;

@@ -89,7 +89,7 @@ type Refuse = (why: string) => never;
 
 function refuserOf(caller: string): Refuse {
   return (why) => {
-    throw new QuorateError("BAD_OPTION", "not-applied", `${caller}: ${why}`);
+    throw new QuorateError("BAD_OPTION", `${caller}: ${why}`, { outcome: "not-applied" });
   };
 }
 

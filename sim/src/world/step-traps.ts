@@ -130,5 +130,5 @@ export class StepTraps {
 }
 
 export function answerUnknown({ done }: Arrival): void {
-  done(new QuorateError("NO_LEADER", "unknown", "the leader has resigned"), undefined as never);
+  done(new QuorateError("NO_LEADER", "the leader has resigned", { outcome: "unknown" }), undefined as never);
 }

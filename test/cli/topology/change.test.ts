@@ -15,7 +15,7 @@ test("--timeout ends a change whose steps have no limit, and says where to look"
 
 test("with --timeout, a change is repeated after a refusal that may pass, and after no other", async () => {
   const endpoints = (await freePorts(1)).map((port) => `ws://127.0.0.1:${port}`);
-  const refusal = new QuorateError("BAD_OPTION", "not-applied", "node 3 does not answer");
+  const refusal = new QuorateError("BAD_OPTION", "node 3 does not answer", { outcome: "not-applied" });
   for (const { limit, error, expected } of [
     { limit: { timeout: 60_000 }, error: passingRefusal(refusal), expected: "done" },
     { limit: { timeout: 60_000 }, error: refusal, expected: "BAD_OPTION" },

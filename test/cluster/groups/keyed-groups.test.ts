@@ -261,7 +261,7 @@ test("of the errors of keyed groups, only a missing machine or version prevents 
     ["UNKNOWN_MACHINE", {}, false],
     ["LOG_CORRUPT", { keys: 1 }, true],
   ] as const) {
-    const error = new QuorateError(code, "not-applied", "the replica has stopped", detail);
+    const error = new QuorateError(code, "the replica has stopped", { outcome: "not-applied", detail });
     const { groups, serve } = await begin(catalogOf(1, {}, READY), { replica: { error } });
     const outcome = await serve().catch((thrown) => thrown);
     assert.deepEqual([outcome, groups.problem], [starts ? undefined : error, error.message]);
@@ -277,9 +277,9 @@ test("a node serves only while all its groups have a leader, even if it has only
 
 test("a node is not ready while a replica is halted by damage to its own disk", async () => {
   const { node, groups } = await start(catalogOf(2, {}, registered([], [])), { keyedNames: [] });
-  node.opened[0].set({ halt: new QuorateError("DIVERGED", "not-applied", "the replicas differ") });
+  node.opened[0].set({ halt: new QuorateError("DIVERGED", "the replicas differ", { outcome: "not-applied" }) });
   assert.equal(groups.whyNotReady, "");
-  node.opened[1].set({ halt: new QuorateError("LOG_CORRUPT", "not-applied", "a block is damaged") });
+  node.opened[1].set({ halt: new QuorateError("LOG_CORRUPT", "a block is damaged", { outcome: "not-applied" }) });
   assert.match(groups.whyNotReady, /waits for the repair/u);
 });
 

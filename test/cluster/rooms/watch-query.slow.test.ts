@@ -19,7 +19,7 @@ const reducer = {
   ],
   query(cells, name: string) {
     if (cells[name] === "throw") throw new Error("it does not understand the cell");
-    if (cells[name] === "busy") throw new QuorateError("NO_LEADER", "not-applied", "the cell is busy");
+    if (cells[name] === "busy") throw new QuorateError("NO_LEADER", "the cell is busy", { outcome: "not-applied" });
     return cells[name] ?? null;
   },
 };

@@ -122,7 +122,7 @@ test("a slow arbiter gets one request at a time, and a silent one is reported on
   for (const count of [1, 2]) {
     locks.get("east")!.abort();
     locks.clear();
-    world.answer = () => Promise.reject(new QuorateError("DEADLINE", "unknown", "timed out"));
+    world.answer = () => Promise.reject(new QuorateError("DEADLINE", "timed out", { outcome: "unknown" }));
     await pass(3);
     assert.equal(watch.duty.problem, "the arbiter arbiter:7401 does not answer: timed out");
     world.answer = () => slow;

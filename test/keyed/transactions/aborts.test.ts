@@ -12,6 +12,12 @@ test("a client reads an abort from its refusal, but not from any other error", (
   assert.deepEqual(readAbort(errorOf(abortAt(3))), abortAt(3));
   assert.equal(readAbort(errorOf({ ...abortAt(3), reason: "", thrown: "boom" })).reason, "boom");
   assert.equal("reason" in abortSettlement(abortAt(3), 0), false);
-  assert.equal(readAbort(new QuorateError("OVERLOADED", "not-applied", errorOf(abortAt(3)).message)), null);
-  assert.equal(readAbort(new QuorateError("REFUSED", "not-applied", "", { reason: "no abort" })), null);
+  assert.equal(
+    readAbort(new QuorateError("OVERLOADED", errorOf(abortAt(3)).message, { outcome: "not-applied" })),
+    null,
+  );
+  assert.equal(
+    readAbort(new QuorateError("REFUSED", "", { outcome: "not-applied", detail: { reason: "no abort" } })),
+    null,
+  );
 });

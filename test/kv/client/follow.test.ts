@@ -61,8 +61,8 @@ test("a map ends with the signal of its caller, and a closed one leaves nothing 
 
 test("a load is repeated only after a compaction, and at most five times in all", async () => {
   for (const [error, expected] of [
-    [new QuorateError("COMPACTED", "not-applied", "the revision is gone"), 5],
-    [new QuorateError("DENIED", "not-applied", "no right"), 1],
+    [new QuorateError("COMPACTED", "the revision is gone", { outcome: "not-applied" }), 5],
+    [new QuorateError("DENIED", "no right", { outcome: "not-applied" }), 1],
     [new TypeError("a bad range"), 1],
   ] as const) {
     let attempts = 0;

@@ -45,7 +45,8 @@ function createWorld(names: string, limits: Partial<KvLimits> = {}) {
       return reply;
     },
     async *watch(machine, request, options) {
-      if (network.isImpatient && options?.timeoutMs) throw new QuorateError("DEADLINE", "not-applied", "time is over");
+      if (network.isImpatient && options?.timeoutMs)
+        throw new QuorateError("DEADLINE", "time is over", { outcome: "not-applied" });
       network.watches += 1;
       network.openWatches += 1;
       try {

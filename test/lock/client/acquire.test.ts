@@ -51,8 +51,8 @@ test("after an error that may have left a lock request, the request is cancelled
   const request = { session: 1, number: 7 };
   for (const [error, settledNumbers] of [
     [new TypeError("a bug"), []],
-    [new QuorateError("TOO_LARGE", "applied", "the result was dropped", {}, request), []],
-    [new QuorateError("DEADLINE", "unknown", "no reply", {}, request), [7]],
+    [new QuorateError("TOO_LARGE", "the result was dropped", { outcome: "applied", request }), []],
+    [new QuorateError("DEADLINE", "no reply", { outcome: "unknown", request }), [7]],
   ]) {
     const { log, caller, locks } = setUp();
     loseNextReply(caller, error);
@@ -70,7 +70,7 @@ test("the cancellation is retried while no session can be had, unless the client
     const { log, clock, caller, locks } = setUp();
     let sessions = 0;
     caller.session = async () => {
-      if (++sessions === 2) throw new QuorateError(code, "not-applied", "no session");
+      if (++sessions === 2) throw new QuorateError(code, "no session", { outcome: "not-applied" });
       return caller.lease;
     };
     loseNextReply(caller, new TypeError("a bug"));
@@ -114,13 +114,13 @@ for (const state of ["queued", "delayed"])
 for (const [what, error, isAborted, expected] of [
   [
     "a deadline of the request",
-    new QuorateError("DEADLINE", "not-applied", "late"),
+    new QuorateError("DEADLINE", "late", { outcome: "not-applied" }),
     false,
     { code: "DEADLINE", detail: { lock: "a" } },
   ],
   ["a foreign error", new Error("aborted"), false, { code: "DEADLINE" }],
-  ["a refusal", new QuorateError("DENIED", "not-applied", "no right"), false, { code: "DENIED" }],
-  ["the caller's signal", new QuorateError("ABORTED", "not-applied", "fired"), true, { code: "ABORTED" }],
+  ["a refusal", new QuorateError("DENIED", "no right", { outcome: "not-applied" }), false, { code: "DENIED" }],
+  ["the caller's signal", new QuorateError("ABORTED", "fired", { outcome: "not-applied" }), true, { code: "ABORTED" }],
 ] as const)
   test(`the time limit together with ${what} gives ${expected.code}`, async () => {
     const { clock, caller, locks } = setUp();

@@ -99,7 +99,7 @@ test("until the nodes know deadlines, the holder's own timer enforces holdMsMax"
   const call = caller.call.bind(caller);
   caller.call = (address, ...rest) =>
     address === "lock@4"
-      ? Promise.reject(new QuorateError("NOT_ACTIVE", "not-applied", "old"))
+      ? Promise.reject(new QuorateError("NOT_ACTIVE", "old", { outcome: "not-applied" }))
       : call(address, ...rest);
   const held = await locks.acquire("a", LIMITS);
   assert.equal(log.machine.dueMs(), Infinity);

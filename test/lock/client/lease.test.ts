@@ -23,7 +23,10 @@ function loseReply(caller: TestCaller, kind: string) {
     const reply = await call(...values);
     if (caller.commands.at(-1) !== kind) return reply;
     caller.call = call;
-    throw new QuorateError("DEADLINE", "unknown", "no reply", {}, { session: caller.lease.id, number: 1 });
+    throw new QuorateError("DEADLINE", "no reply", {
+      outcome: "unknown",
+      request: { session: caller.lease.id, number: 1 },
+    });
   };
 }
 

@@ -34,6 +34,6 @@ for (const { what, reason, lose } of [
 test("an acquisition whose session ends before its reply arrives is not applied", async () => {
   const [log, clock] = [new LogOfOne(), new TestClock()];
   const caller = new TestCaller(log, clock, 1, TTL_MS);
-  caller.call = () => Promise.reject(new QuorateError("SESSION_ENDED", "unknown", "the page was left"));
+  caller.call = () => Promise.reject(new QuorateError("SESSION_ENDED", "the page was left", { outcome: "unknown" }));
   await assert.rejects(lock(caller, clock).acquire("a"), { code: "SESSION_ENDED", outcome: "not-applied" });
 });

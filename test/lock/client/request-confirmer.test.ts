@@ -98,9 +98,9 @@ test("a reply that does not fit the request confirms nothing, and is remembered 
 
 test("a cancellation is retried after each error, except that of a closed client", async () => {
   for (const [error, attempts] of [
-    [new QuorateError("OVERLOADED", "not-applied", "busy"), 3],
+    [new QuorateError("OVERLOADED", "busy", { outcome: "not-applied" }), 3],
     [new TypeError("a bug"), 3],
-    [new QuorateError("CLOSED", "not-applied", "closed"), 1],
+    [new QuorateError("CLOSED", "closed", { outcome: "not-applied" }), 1],
   ] as const) {
     const { clock, caller, confirmer } = setUp(0);
     let calls = 0;

@@ -84,7 +84,7 @@ test("a request without an answer blames the cluster, whatever the lock's name s
 });
 
 const hang = () => new Promise(() => undefined);
-const deny = () => Promise.reject(new QuorateError("DENIED", "not-applied", "no right"));
+const deny = () => Promise.reject(new QuorateError("DENIED", "no right", { outcome: "not-applied" }));
 for (const { what, read, timeoutMs, reason } of [
   { what: "the cluster falls silent during the wait", read: hang, timeoutMs: 2_000, reason: "lock-unanswered" },
   { what: "the wait is too short to look up the holder", read: hang, timeoutMs: 50, reason: "lock-busy" },

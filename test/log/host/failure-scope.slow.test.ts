@@ -7,7 +7,7 @@ import { count, GroupClient } from "./group-client.ts";
 import { GROUP, SecondGroup, SHORT_LOG } from "./second-group.ts";
 
 const BUG = new Error("the index cannot be built");
-const CALLS_IT_DAMAGE = new QuorateError("LOG_CORRUPT", "not-applied", "it ends inside a record");
+const CALLS_IT_DAMAGE = new QuorateError("LOG_CORRUPT", "it ends inside a record", { outcome: "not-applied" });
 
 const throwing = (thrown: unknown) => (): never => {
   throw thrown;
@@ -84,7 +84,7 @@ const MOMENTS: Readonly<Record<string, (world: World, fail: () => void) => void>
 };
 
 const RESTORES = Object.keys(MOMENTS).slice(0, 3);
-const NEWER = new QuorateError("LOG_NEWER", "not-applied", "start the newer program");
+const NEWER = new QuorateError("LOG_NEWER", "start the newer program", { outcome: "not-applied" });
 
 const ENDS = [
   { what: "a machine's bug", moments: RESTORES, fail: throwing(BUG), code: "MACHINE_FAULT", cause: BUG },

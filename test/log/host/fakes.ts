@@ -12,7 +12,8 @@ export const senderOf = (node: number, life = 1): Sender => ({
   unitAtStart: 0,
 });
 
-export const errorOf = (code: Code): QuorateError => new QuorateError(code, "not-applied", `an error ${code}`);
+export const errorOf = (code: Code): QuorateError =>
+  new QuorateError(code, `an error ${code}`, { outcome: "not-applied" });
 
 /** Returns a disk whose operations each end in a turn of their own. */
 export const diskOf = (turns: Turns): MemoryDisk => new MemoryDisk({ runLater: turns.later });

@@ -210,7 +210,7 @@ function folderOf(node, slotLast, { snapshotSlot = 0, code = "", skipped = [] } 
     findSkipped: () => skipped,
     readSnapshot(_group, push, done) {
       if (snapshot !== null) push(new TextEncoder().encode(`snapshot ${snapshotSlot}`));
-      done(code === "" ? null : new QuorateError(code, "not-applied", "unreadable"), snapshot);
+      done(code === "" ? null : new QuorateError(code, "unreadable", { outcome: "not-applied" }), snapshot);
     },
   };
 }

@@ -99,7 +99,10 @@ describe("entry supplier", () => {
   it("For an entry that cannot be read any more a snapshot is taken and offered.", () => {
     const bench = new Bench();
     bench.entrySupplier.supply({ to: 2, slotFrom: 6, slotTo: 9 });
-    bench.reads[0]!.done(new QuorateError("LOG_CORRUPT", "not-applied", "the record of slot 6 is damaged"), []);
+    bench.reads[0]!.done(
+      new QuorateError("LOG_CORRUPT", "the record of slot 6 is damaged", { outcome: "not-applied" }),
+      [],
+    );
     assert.deepEqual([bench.unreadable, bench.offered, bench.sent], [[6], [2], []]);
   });
 });

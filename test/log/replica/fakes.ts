@@ -43,7 +43,7 @@ export function announcementOf(fields: object = {}) {
 }
 
 export function errorOf(code: Code): QuorateError {
-  return new QuorateError(code, "not-applied", `an injected ${code}`);
+  return new QuorateError(code, `an injected ${code}`, { outcome: "not-applied" });
 }
 
 /** Call number `index` of an entry has exhausted the stack. */

@@ -65,7 +65,10 @@ describe("the space for the next snapshot", () => {
     }
   });
 
-  for (const error of [new QuorateError("CLOSED", "not-applied", "the node stops"), new Error("a bad state")]) {
+  for (const error of [
+    new QuorateError("CLOSED", "the node stops", { outcome: "not-applied" }),
+    new Error("a bad state"),
+  ]) {
     it(`It stays reserved if a checkpoint fails because ${error.message}.`, () => {
       const node = new Node();
       node.write(1);

@@ -90,7 +90,7 @@ test("a read that fails for a shortage is repeated, and is not damage", (t) => {
   const log = new Process();
   log.write(1, promised(7));
   const file = log.turns.finish((done) => log.disk.open(FIRST, done));
-  const shortage = new QuorateError("OVERLOADED", "not-applied", "no memory");
+  const shortage = new QuorateError("OVERLOADED", "no memory", { outcome: "not-applied" });
   const fail = (_position, _bytes, done) => log.turns.later(() => done(shortage));
   const read = t.mock.method(Object.getPrototypeOf(file), "read", fail, { times: 2 });
   assert.deepEqual(log.scrub(), []);

@@ -533,7 +533,7 @@ test("queries and watches speak of machines that are there, in words they unders
 test("a refusal that a machine words itself reaches the asker as it is", () => {
   const refusing = changed(notes, (machine) => {
     machine.query = () => {
-      throw new QuorateError("COMPACTED", "not-applied", "gone");
+      throw new QuorateError("COMPACTED", "gone", { outcome: "not-applied" });
     };
   });
   assert.throws(

@@ -13,7 +13,7 @@ function textOf(reason, refusal) {
   }
 }
 
-const errorOf = (text) => refusedError(text, "The call", "not-applied", {});
+const errorOf = (text) => refusedError(text, "The call", { outcome: "not-applied" });
 
 test("any reason arrives as text, with exactly the code and data that were given", async () => {
   const forged = textOf("", { code: "PAID" });

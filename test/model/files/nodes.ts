@@ -158,7 +158,7 @@ export class Nodes {
 /** Calls a method within the process of a node. Fails with `CLOSED` if the process ends first. */
 export function ask<T>(process: NonNullable<VirtualNode["process"]>, call: (done: Done<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
-    const ended = () => reject(new QuorateError("CLOSED", "unknown", "the process has ended"));
+    const ended = () => reject(new QuorateError("CLOSED", "the process has ended", { outcome: "unknown" }));
     const forget = process.whenEnded(ended);
     const done: Done<T> = (error, value) => {
       forget();

@@ -46,7 +46,7 @@ export class Leaders {
     const isStubborn = exit === "ignores its signal";
     const lingersMs = WIND_DOWN_MS + (isStubborn ? STUBBORN_MS : 0);
     const candidate = { client, stop: new AbortController(), lingersMs, isOver: false };
-    const failure = new QuorateError("REFUSED", "not-applied", "a call of the work has failed");
+    const failure = new QuorateError("REFUSED", "a call of the work has failed", { outcome: "not-applied" });
     const terms = [];
     const work = async (signal: AbortSignal, { token }) => {
       const term = { client, signal, token, beganMs: this.#scene.nowMs, hasEnded: false };

@@ -115,12 +115,14 @@ export class World {
         const delayMs = link(store, kind);
         const timeoutMs = Math.min(options.timeoutMs, 1000);
         if (delayMs >= timeoutMs)
-          this.#time.after(timeoutMs, () => reject(new QuorateError("DEADLINE", "unknown", "no answer.")));
+          this.#time.after(timeoutMs, () => reject(new QuorateError("DEADLINE", "no answer.", { outcome: "unknown" })));
         if (delayMs === Infinity) return;
         this.#time.after(delayMs, () => {
           const flaw = this.flaws.get(store);
-          if (flaw === "full" && kind === "write") return reject(new QuorateError("DISK_FULL", "not-applied", "full."));
-          if (flaw === "broken" && kind !== "read") return reject(new QuorateError("HALTED", "unknown", "broken."));
+          if (flaw === "full" && kind === "write")
+            return reject(new QuorateError("DISK_FULL", "full.", { outcome: "not-applied" }));
+          if (flaw === "broken" && kind !== "read")
+            return reject(new QuorateError("HALTED", "broken.", { outcome: "unknown" }));
           const targets = kind === "delete" && this.afterDelete !== null ? command.operations[0].otherwise : [];
           const before = targets.map(({ range }) => [range.from, this.peek(store, range.from)]);
           const answer = this.log(store).caller()[method](machine, bytes);

@@ -305,7 +305,10 @@ export class MemoryReplica implements Replica, Listener {
   #dropAbandoned(session: number, number: number): void {
     const pending = number === 0 ? undefined : this.#requests.find({ session, number });
     if (pending === undefined || !this.#batcher.gate.drop(pending)) return;
-    const error = new QuorateError("OVERLOADED", "unknown", "its caller has given up", {}, pending.request);
+    const error = new QuorateError("OVERLOADED", "its caller has given up", {
+      outcome: "unknown",
+      request: pending.request,
+    });
     this.#requests.refuse(pending, error);
   }
 

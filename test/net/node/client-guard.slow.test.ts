@@ -193,7 +193,7 @@ test("a client may try again to prove its session, even if it has proven another
     ]),
   );
   await until(() => replica.asked.length === 2);
-  replica.asked[0]!.done(new QuorateError("NO_LEADER", "not-applied", "not here"), null as never);
+  replica.asked[0]!.done(new QuorateError("NO_LEADER", "not here", { outcome: "not-applied" }), null as never);
   const bytes = sessionResults.encodeOpened({ session: 10, ttlMs: 5_000 });
   replica.asked[1]!.done(null, { bytes, revision: 10, logTimeMs: 0 });
   await until(() => replica.asked.length === 3 && refusals().length === 2);

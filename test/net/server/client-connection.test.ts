@@ -6,7 +6,8 @@ import { NODE_FEATURES } from "../../../packages/net/src/codec/tags.ts";
 import { frameOf, GARBAGE, ignore, PromptReplica, ScriptedClient, scriptedPort } from "../scripted-socket.ts";
 
 const replyOf = (size = 0) => ({ bytes: new Uint8Array(size), revision: 1, logTimeMs: 0 });
-const errorOf = (code, detail = {}, request = null) => new QuorateError(code, "not-applied", code, detail, request);
+const errorOf = (code, detail = {}, request = null) =>
+  new QuorateError(code, code, { outcome: "not-applied", detail, request });
 
 function setUp(options = {}) {
   const world = scriptedPort(options);

@@ -4,7 +4,7 @@ import { QuorateError } from "@quorate/base";
 import { probeRead } from "@quorate/net";
 import { frameOf, PromptReplica, scriptedPort } from "../scripted-socket.ts";
 
-const errorOf = (code) => (code === null ? null : new QuorateError(code, "not-applied", code));
+const errorOf = (code) => (code === null ? null : new QuorateError(code, code, { outcome: "not-applied" }));
 
 test("a probe succeeds if a leader has confirmed the read, although no machine answers it", () => {
   const results = [];

@@ -9,7 +9,7 @@ import { frameOf, ignore, PromptReplica, scriptedPort } from "../scripted-socket
 
 const MIB = 1024 * 1024;
 const bytes = new Uint8Array(0);
-const errorOf = (code) => new QuorateError(code, "not-applied", code);
+const errorOf = (code) => new QuorateError(code, code, { outcome: "not-applied" });
 
 /** The router of node 1. The test plays node 2, which leads at first. */
 function setUp() {

@@ -83,9 +83,9 @@ test("an error of the leader comes back with its outcome, its leader, and whethe
   const { leader, received, send } = await connectBehind();
   const request = { session: 4, number: 7 };
   const errors = [
-    new QuorateError("NO_LEADER", "unknown", "no more", { leader: 3 }),
-    new QuorateError("NO_LEADER", "not-applied", "not here", { leader: 0 }),
-    new QuorateError("BURNT", "not-applied", "burnt", { revision: 0 }, request),
+    new QuorateError("NO_LEADER", "no more", { outcome: "unknown", detail: { leader: 3 } }),
+    new QuorateError("NO_LEADER", "not here", { outcome: "not-applied", detail: { leader: 0 } }),
+    new QuorateError("BURNT", "burnt", { outcome: "not-applied", detail: { revision: 0 }, request }),
   ];
   send(...errors.map((_error, index) => ({ ...CALL, id: index + 1 })));
   await until(() => leader.asked.length === 3);
@@ -104,7 +104,7 @@ test("the leader learns that a client has cancelled a read of a room that was pa
   const { own, leader, send } = await connectBehind();
   send({ kind: "read", id: 1, ...ON, level: "stale", minRevision: 0, machine: "quorate.app", query: Uint8Array.of(1) });
   await until(() => own.asked.length === 1);
-  own.asked[0]!.done(new QuorateError("TOO_STALE", "not-applied", "at revision 4"), undefined as never);
+  own.asked[0]!.done(new QuorateError("TOO_STALE", "at revision 4", { outcome: "not-applied" }), undefined as never);
   await until(() => leader.asked.length === 1);
   send({ kind: "cancel", id: 1 });
   await until(() => Reader.of(leader.asked[0]!.bytes)!.hasGivenUp);
@@ -112,7 +112,7 @@ test("the leader learns that a client has cancelled a read of a room that was pa
 
 test("a watch goes to the leader if this replica lags, and its revisions are those of the leader", async () => {
   const { own, leader, received, send } = await connectBehind();
-  own.watchError = new QuorateError("TOO_STALE", "not-applied", "at revision 4");
+  own.watchError = new QuorateError("TOO_STALE", "at revision 4", { outcome: "not-applied" });
   own.revision = 99;
   leader.revision = 12;
   send({ kind: "watch", id: 1, ...ON, minRevision: 5, windowBytes: 1000, machine: "kv", request: new Uint8Array(0) });
@@ -131,7 +131,7 @@ test("a watch goes to the leader if this replica lags, and its revisions are tho
 
 test("if too many events from the leader wait for slow clients, the watch that has waited longest starts again", async () => {
   const { own, leader, received, send } = await connectBehind(0, { relayedEventBytesMax: 2500 });
-  own.watchError = new QuorateError("NO_LEADER", "not-applied", "no replica here");
+  own.watchError = new QuorateError("NO_LEADER", "no replica here", { outcome: "not-applied" });
   const watch = { kind: "watch", ...ON, minRevision: 0, windowBytes: 1, machine: "kv" } as const;
   send(...[1, 2, 3].map((id) => ({ ...watch, id, request: new Uint8Array(0) })));
   await until(() => leader.watches.length === 3);

@@ -91,8 +91,8 @@ test("a closed watch closes its watcher once, even one that arrives later, and p
 
 test("a watcher's own error goes to the client, and any other failure lets the client start again", () => {
   for (const [error, kind] of [
-    [new QuorateError("COMPACTED", "not-applied", "gone"), "error"],
-    [new QuorateError("CLOSED", "not-applied", "replaced"), "watch-ended"],
+    [new QuorateError("COMPACTED", "gone", { outcome: "not-applied" }), "error"],
+    [new QuorateError("CLOSED", "replaced", { outcome: "not-applied" }), "watch-ended"],
     [new TypeError("bug"), "watch-ended"],
   ]) {
     const { watch, take, close } = startWatch();

@@ -17,7 +17,8 @@ export class FakeLock {
 
   become(state: HeldLockState): void {
     this.state = state;
-    if (state === "lost") this.#loss.abort(new QuorateError("LOCK_LOST", "not-applied", "The lock demo is not held."));
+    if (state === "lost")
+      this.#loss.abort(new QuorateError("LOCK_LOST", "The lock demo is not held.", { outcome: "not-applied" }));
     this.#listener();
   }
 

@@ -58,7 +58,12 @@ test("a fault in the work is thrown, even if the work had to stop", async () => 
  */
 async function acquireAfter(codes: readonly (Code | null)[]): Promise<number> {
   const answers = codes.map((code) =>
-    code === null ? null : new QuorateError(code, "not-applied", "a refusal", { refused: "client", served: "earlier" }),
+    code === null
+      ? null
+      : new QuorateError(code, "a refusal", {
+          outcome: "not-applied",
+          detail: { refused: "client", served: "earlier" },
+        }),
   );
   let acquired = 0;
   const acquire = (): Promise<HeldLock> => {
@@ -81,7 +86,7 @@ test("a client that the cluster has served before waits until its token is back"
 });
 
 test("an error that no retry can mend ends the wait for the lock, and an abort ends it without an error", async () => {
-  const refusal = new QuorateError("DENIED", "not-applied", "no right to this lock");
+  const refusal = new QuorateError("DENIED", "no right to this lock", { outcome: "not-applied" });
   const locks = { acquire: () => Promise.reject(refusal) } as unknown as LockClient;
   const work = (): Promise<void> => Promise.reject(new Error("not reached"));
   await assert.rejects(whileHolding({ lock: locks } as never, "demo", new AbortController().signal, work), refusal);

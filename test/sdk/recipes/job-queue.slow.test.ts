@@ -53,7 +53,7 @@ test("a job that fails too often is kept apart until it is put back", async () =
 });
 
 test("a finished job does not run again because the disks were full for a moment", async () => {
-  const diskFull = new QuorateError("DISK_FULL", "not-applied", "a majority of the disks is full");
+  const diskFull = new QuorateError("DISK_FULL", "a majority of the disks is full", { outcome: "not-applied" });
   const refused = { when: () => refused, do: () => refused, commit: () => Promise.reject(diskFull) };
   let transactions = 0;
   const kv = {
@@ -73,7 +73,7 @@ test("a finished job does not run again because the disks were full for a moment
 });
 
 test("a worker whose token does not allow it to take jobs ends with the refusal", async () => {
-  const denied = new QuorateError("DENIED", "not-applied", "this token may not write");
+  const denied = new QuorateError("DENIED", "this token may not write", { outcome: "not-applied" });
   const stop = new AbortController();
   let attempts = 0;
   const commit = (): Promise<never> => {
@@ -123,7 +123,10 @@ test("jobs start in their order, a delayed one after its delay, and what is adde
 });
 
 test("if a job gets no number, the error says that it was not added, even if the counter may have changed", async () => {
-  const noAnswer = new QuorateError("DEADLINE", "unknown", "no answer came", {}, { session: 1, number: 1 });
+  const noAnswer = new QuorateError("DEADLINE", "no answer came", {
+    outcome: "unknown",
+    request: { session: 1, number: 1 },
+  });
   const kv = Object.create(quorate.kv, { increment: { value: () => Promise.reject(noAnswer) } }) as typeof quorate.kv;
   const queue = jobQueue<string>({ ...quorate, kv }, "numberless");
   await assert.rejects(queue.add("lost"), { code: "DEADLINE", outcome: "not-applied", request: null, cause: noAnswer });

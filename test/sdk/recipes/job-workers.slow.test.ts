@@ -219,7 +219,7 @@ for (const code of ["BAD_COMMAND", "DENIED"] as const)
     const read = worker.client.read.bind(worker.client);
     t.mock.method(worker.client, "read", (machine, query, options) =>
       machine === "kv" && kvCodecs.query.decode(query).kind === "queue"
-        ? Promise.reject(new QuorateError(code, "not-applied", "unknown query"))
+        ? Promise.reject(new QuorateError(code, "unknown query", { outcome: "not-applied" }))
         : read(machine, query, options),
     );
     work({}, worker);

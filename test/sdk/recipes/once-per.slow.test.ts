@@ -45,7 +45,7 @@ test("a job does not start if its lock is lost while the cluster says when the l
 });
 
 test("a run is recorded once there is disk space again, but not after its lock is lost", async () => {
-  const diskFull = new QuorateError("DISK_FULL", "not-applied", "a majority of the disks is full");
+  const diskFull = new QuorateError("DISK_FULL", "a majority of the disks is full", { outcome: "not-applied" });
   const runOnce = (answers: (() => Promise<object>)[], lock: FakeLock): Promise<boolean> => {
     const transaction = { when: () => transaction, do: () => transaction, commit: () => answers.shift()!() };
     const kv = { read: () => Promise.resolve({ entry: null, logTimeMs: 0 }), transaction: () => transaction };

@@ -60,16 +60,22 @@ function limiterWithAnswers(answers: readonly unknown[]): RateLimiter {
 const lastAnswer = new Error("the nodes serve again");
 
 test("a caller keeps waiting while the restarted nodes do not serve yet", async () => {
-  const starting = new QuorateError("NOT_FORMED", "not-applied", "this node does not serve yet");
+  const starting = new QuorateError("NOT_FORMED", "this node does not serve yet", { outcome: "not-applied" });
   await assert.rejects(limiterWithAnswers([starting, lastAnswer]).acquire(), lastAnswer);
 });
 
 test("a caller keeps waiting while its token is missing, if the cluster has answered before", async () => {
-  const denial = new QuorateError("DENIED", "not-applied", "no node knows this token", { refused: "client" });
+  const denial = new QuorateError("DENIED", "no node knows this token", {
+    outcome: "not-applied",
+    detail: { refused: "client" },
+  });
   await assert.rejects(limiterWithAnswers([denial, lastAnswer]).acquire(), denial);
   const grants = { kind: "range", entries: [{ text: "1" }], next: "" };
   const limitReached = { results: [{ kind: "range", entries: [] }, grants], revision: 1 };
-  const later = new QuorateError("DENIED", "not-applied", denial.message, { ...denial.detail, served: "earlier" });
+  const later = new QuorateError("DENIED", denial.message, {
+    outcome: "not-applied",
+    detail: { ...denial.detail, served: "earlier" },
+  });
   const limiter = limiterWithAnswers([limitReached, later, lastAnswer]);
   assert.equal(await limiter.tryAcquire(), false);
   await assert.rejects(limiter.acquire(), lastAnswer);

@@ -16,7 +16,7 @@ async function ask(port: number, path: string): Promise<string> {
 }
 
 test("a node that has failed tells strangers nothing about its data", async () => {
-  const error = new QuorateError("OUT_OF_RESOURCES", "unknown", "request 7 of session 5 was too large");
+  const error = new QuorateError("OUT_OF_RESOURCES", "request 7 of session 5 was too large", { outcome: "unknown" });
   const host = { status: () => ({ error }) } as unknown as Host;
   const { reply } = livenessPage({
     host: () => host,

@@ -6,7 +6,7 @@ import { toFailure } from "../../../packages/server/src/http/locks/failures.ts";
 test("a lock that another HTTP caller holds in the node's session is merely busy", () => {
   const detail = { lock: "a, b", busyLock: "b", holder: "ann", holderState: "held", heldForMs: 1_500 };
   const { status, body } = toFailure(
-    errorWithReason("lock-held-by-self", "this client holds the lock itself", detail),
+    errorWithReason("lock-held-by-self", "this client holds the lock itself", { detail }),
     "",
   );
   assert.deepEqual([status, body.reason], [409, "lock-busy"]);
@@ -22,13 +22,13 @@ test("errors of the cluster keep their code and outcome, and never advise settle
     { code: "RELEASED", outcome: "unknown", status: 503, message: /^The cause\.$/u },
   ] as const;
   for (const { code, outcome, status, message } of cases) {
-    const failure = toFailure(new QuorateError(code, outcome, `The cause. ${SETTLE_HINT}`), "Repeat it.");
+    const failure = toFailure(new QuorateError(code, `The cause. ${SETTLE_HINT}`, { outcome }), "Repeat it.");
     assert.deepEqual([failure.status, failure.body.code, failure.body.outcome], [status, code, outcome]);
     assert.match(failure.body.message, message);
   }
 });
 
 test("a wait that may have ended with a lease is not reported as a busy lock", () => {
-  const error = new QuorateError("DEADLINE", "unknown", "the lease may exist", {}, null, undefined, "lock-busy");
+  const error = new QuorateError("DEADLINE", "the lease may exist", { outcome: "unknown", reason: "lock-busy" });
   assert.equal(toFailure(error, "Repeat it.").status, 503);
 });

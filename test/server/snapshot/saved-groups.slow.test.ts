@@ -70,7 +70,9 @@ test("a backup waits for nodes that need more than a minute to write their state
     status: (endpoint, options) => client.status(endpoint, options),
     snapshotPart: (endpoint, place, options) =>
       place.slot === 0 && (options?.timeoutMs ?? 0) <= 60_000
-        ? Promise.reject(new QuorateError("DEADLINE", "not-applied", "the node is still writing its state"))
+        ? Promise.reject(
+            new QuorateError("DEADLINE", "the node is still writing its state", { outcome: "not-applied" }),
+          )
         : client.snapshotPart(endpoint, place, options),
   };
   const slow = { ...node, client: { ...client, ...slowClient } };
@@ -90,7 +92,9 @@ test("a backup asks again while replicas move, but not if it is denied, or for l
     const snapshotPart: Client["snapshotPart"] = (at, place, options) => {
       const code = place.group === 3 ? refuse() : undefined;
       if (code === undefined) return client.snapshotPart(at, place, options);
-      return Promise.reject(new QuorateError(code, "not-applied", `refused with ${code}`, { endpoint }));
+      return Promise.reject(
+        new QuorateError(code, `refused with ${code}`, { outcome: "not-applied", detail: { endpoint } }),
+      );
     };
     const file = join(folder, name);
     return saveSnapshot({ ...node, client: { ...client, snapshotPart } }, { endpoints: [endpoint], file, timeoutMs });

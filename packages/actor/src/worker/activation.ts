@@ -119,7 +119,9 @@ export class Activation {
     const stop = new AbortController();
     const { signal } = stop;
     const interrupt = (): void =>
-      stop.abort(new QuorateError("CLOSED", "not-applied", `The client of the worker at ${url} is closed.`));
+      stop.abort(
+        new QuorateError("CLOSED", `The client of the worker at ${url} is closed.`, { outcome: "not-applied" }),
+      );
     try {
       return await runs.run({ signal, interrupt }, { work: () => this.#run(name, this.ownership.lost, stop, run) });
     } catch (error) {
@@ -146,7 +148,7 @@ export class Activation {
         return await run({ key: this.#key, token: ownership.token, signal: stop.signal });
       } catch (cause) {
         const refusal = name === "handle" ? this.#describeRefusal(cause) : null;
-        if (refusal !== null) throw new QuorateError("REFUSED", "not-applied", refusal);
+        if (refusal !== null) throw new QuorateError("REFUSED", refusal, { outcome: "not-applied" });
         const error = this.#failure(name, `threw: ${reasonOf(cause)}`, cause);
         throw stop.signal.aborted ? error : this.#report(error);
       }
@@ -155,7 +157,7 @@ export class Activation {
       const error =
         code === "DEADLINE"
           ? this.#report(this.#failure(name, `did not end within ${timeoutMs} ms (timeoutMs)`))
-          : new QuorateError("FENCED", "not-applied", reasonOf(lost!.reason), {}, null, lost!.reason);
+          : new QuorateError("FENCED", reasonOf(lost!.reason), { outcome: "not-applied", cause: lost!.reason });
       stop.abort(error);
       if (code === "DEADLINE") ownership.abandon();
       return error;
@@ -173,7 +175,11 @@ export class Activation {
   #failure(functionName: string, what: string, cause?: unknown): QuorateError {
     const { name } = this.#definition;
     const message = `"${functionName}" for ${nameActor(name, this.#key)} ${what}`;
-    return new QuorateError("ACTOR_FAILED", "not-applied", message, { actor: name, key: this.#key }, null, cause);
+    return new QuorateError("ACTOR_FAILED", message, {
+      outcome: "not-applied",
+      detail: { actor: name, key: this.#key },
+      cause,
+    });
   }
 
   #report(error: QuorateError): QuorateError {
@@ -188,6 +194,9 @@ function decodeMessage(message: Uint8Array): unknown {
   try {
     return decodeCbor(message);
   } catch (cause) {
-    throw new QuorateError("BAD_COMMAND", "not-applied", `The message is invalid: ${reasonOf(cause)}`, {}, null, cause);
+    throw new QuorateError("BAD_COMMAND", `The message is invalid: ${reasonOf(cause)}`, {
+      outcome: "not-applied",
+      cause,
+    });
   }
 }

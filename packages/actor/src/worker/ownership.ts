@@ -180,12 +180,12 @@ class StoredKey {
     const { clock, closing, url } = this.#parts;
     return waitBriefly(clock, closing, request, () => {
       const message = `The worker at ${url} was closed before the cluster had answered about ${nameActor(this.#name, this.#key)}.`;
-      throw new QuorateError("CLOSED", "unknown", message);
+      throw new QuorateError("CLOSED", message, { outcome: "unknown" });
     });
   }
 
   fencedError(): QuorateError {
     const message = `The worker at ${this.#parts.url} no longer owns ${nameActor(this.#name, this.#key)}.`;
-    return new QuorateError("FENCED", "not-applied", message);
+    return new QuorateError("FENCED", message, { outcome: "not-applied" });
   }
 }

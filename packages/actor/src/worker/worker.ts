@@ -87,7 +87,7 @@ export class Worker {
         this.#parts.onError(
           cause instanceof QuorateError
             ? cause
-            : new QuorateError("ASSERTION", "unknown", `A worker failed: ${reasonOf(cause)}`, {}, null, cause),
+            : new QuorateError("ASSERTION", `A worker failed: ${reasonOf(cause)}`, { outcome: "unknown", cause }),
         ),
       )
       .then(() => this.#pending.delete(ended));

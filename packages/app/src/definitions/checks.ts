@@ -8,7 +8,7 @@ export function checkDefinition(kind: string, given: unknown, known: readonly st
   const { name } = (given ?? {}) as { readonly name?: unknown };
   const fail = (why: string): never => {
     const subject = typeof name === "string" ? `${kind} ${JSON.stringify(name)}` : kind;
-    throw new QuorateError("BAD_OPTION", "not-applied", `${subject}: ${why}.`);
+    throw new QuorateError("BAD_OPTION", `${subject}: ${why}.`, { outcome: "not-applied" });
   };
   if (typeof name !== "string" || !NAME.test(name))
     fail("the name must have 1 to 48 letters, digits, hyphens and underscores, and begin with a letter");

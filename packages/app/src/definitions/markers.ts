@@ -54,7 +54,7 @@ export function range<Value extends string | number | boolean | Date>(bounds: Ta
   const rules = Object.fromEntries(NAMES.map((name) => [name, argument.anything]));
   argument.checkArguments("range", { bounds: argument.knownFields(rules) }, arguments);
   const fail = (why: string): never => {
-    throw new QuorateError("BAD_OPTION", "not-applied", `range: ${why}.`, { argument: "bounds" });
+    throw new QuorateError("BAD_OPTION", `range: ${why}.`, { outcome: "not-applied", detail: { argument: "bounds" } });
   };
   const given = { ...bounds };
   for (const [name, bound] of Object.entries<unknown>(given)) {

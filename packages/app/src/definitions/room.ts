@@ -99,7 +99,7 @@ export function keyOfRoom(name: string, id: string): string {
   const lengthMax = KEY_LENGTH_MAX - name.length - 1;
   if (typeof id === "string" && id.length >= 1 && id.length <= lengthMax) return `${name}/${id}`;
   const message = `room "${name}": the id must be a string of 1 to ${lengthMax} characters.`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 export function splitRoomKey(key: string): readonly [name: string, id: string] {
@@ -125,7 +125,7 @@ export function addCalls<Handle extends object>(
     const method = (input: unknown, ...more: readonly unknown[]): unknown => {
       if (more.length === 0) return call(name, input);
       const message = `"${name}" takes one argument. A client passes options to at(id, options). Nothing was sent.`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
     };
     (handle as Record<string, unknown>)[name] = method;
   }

@@ -9,5 +9,5 @@ export function valueOfRead([ending, value]: ReadAnswer): unknown {
   if (ending === "fault") throw new Error(value);
   throw ending === "not-ready"
     ? notReadyError(value)
-    : new QuorateError("TOO_LARGE", "not-applied", "The answer is too large. Ask for less at once.");
+    : new QuorateError("TOO_LARGE", "The answer is too large. Ask for less at once.", { outcome: "not-applied" });
 }

@@ -37,7 +37,7 @@ export function loadApp(module: object): AppCode {
 }
 
 function badApp(what: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `The application ${what}.`);
+  return new QuorateError("BAD_OPTION", `The application ${what}.`, { outcome: "not-applied" });
 }
 
 class App implements AppCode {

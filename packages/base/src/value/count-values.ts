@@ -52,7 +52,7 @@ export function tooManyValues(what: string, values: number): QuorateError {
   const message =
     `${what} has ${values} values, and the limit is ${VALUES_MAX}. An array or object counts as ${CONTAINER_WEIGHT} besides its entries, and a typed array, ` +
     `Map, Set or Date as ${INSTANCE_WEIGHT}. Split it, or put its data into one typed array or string.`;
-  return new QuorateError("TOO_LARGE", "not-applied", message, { values, valuesMax: VALUES_MAX });
+  return new QuorateError("TOO_LARGE", message, { outcome: "not-applied", detail: { values, valuesMax: VALUES_MAX } });
 }
 
 class Counter {

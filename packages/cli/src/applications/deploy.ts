@@ -63,7 +63,12 @@ export async function deploy(quorate: Quorate, bundle: BuiltBundle, flags: Deplo
 function explainDenial(error: unknown): never {
   if (!(error instanceof QuorateError) || error.reason !== "needs-admin") throw error;
   const message = "this token cannot deploy. Make one that can: quorate token add NAME --deploy";
-  throw new QuorateError(error.code, error.outcome, message, error.detail, error.request, error);
+  throw new QuorateError(error.code, message, {
+    outcome: error.outcome,
+    detail: error.detail,
+    request: error.request,
+    cause: error,
+  });
 }
 
 function describePlan({ file, code }: BuiltBundle, plan: DeployPlan): string[] {

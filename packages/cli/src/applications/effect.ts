@@ -87,7 +87,7 @@ async function changeOne(kind: keyof typeof ACTIONS, { group, id }: EffectId, op
       : "absent",
   );
   const absent = `there is no failed effect ${group}:${id}. See: quorate effect list`;
-  if (result !== "done") throw new QuorateError("REFUSED", "not-applied", absent);
+  if (result !== "done") throw new QuorateError("REFUSED", absent, { outcome: "not-applied" });
   if (options.json) printJson({ effect: `${group}:${id}` });
   else print(`effect ${group}:${id} ${kind === "retry" ? "is" : "was"} ${ACTIONS[kind].done}`);
 }
@@ -101,7 +101,7 @@ async function changeAll(kind: keyof typeof ACTIONS, pattern: RoutePattern, opti
   );
   const count = results.reduce((sum, each) => sum + each, 0);
   const absent = `there is no such ${kind === "retry" ? "failed" : "pending"} effect. See: quorate effect list --all`;
-  if (count === 0) throw error ?? new QuorateError("REFUSED", "not-applied", absent);
+  if (count === 0) throw error ?? new QuorateError("REFUSED", absent, { outcome: "not-applied" });
   if (options.json) printJson({ effects: count });
   else print(`${count} ${count === 1 ? "effect" : "effects"} ${ACTIONS[kind].done}`);
   if (error !== null) throw error;
@@ -121,7 +121,7 @@ function inEachGroup<T>(
     if (!(first instanceof QuorateError)) throw first;
     const missing = groups.filter((_, index) => outcomes[index]!.status === "rejected");
     const message = `the effects that wait in ${missing.length === 1 ? "group" : "groups"} ${missing.join(", ")} were left out. ${first.message}`;
-    return { results, error: new QuorateError(first.code, "unknown", message) };
+    return { results, error: new QuorateError(first.code, message, { outcome: "unknown" }) };
   });
 }
 
@@ -138,7 +138,7 @@ function patternOf({ from, fromKey, to, toKey, toQueue, toLog }: Selection): Rou
 }
 
 function badOption(message: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", message);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 function parseName(text: string, earlier: string | undefined): string {

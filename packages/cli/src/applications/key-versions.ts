@@ -99,7 +99,7 @@ async function readOutdated(
 function explain(error: unknown): unknown {
   if (!(error instanceof QuorateError) || error.code !== "BAD_COMMAND") return error;
   const words = "the cluster still runs an older release of Quorate: finish its upgrade first";
-  return new QuorateError("NOT_ACTIVE", "not-applied", words, {}, null, error);
+  return new QuorateError("NOT_ACTIVE", words, { outcome: "not-applied", cause: error });
 }
 
 async function forEachGroup(

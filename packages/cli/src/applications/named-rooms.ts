@@ -50,7 +50,7 @@ export async function findRooms(quorate: Quorate, name: string, options: CallOpt
     async ask(id, query) {
       const answer = (await rooms.at(`${name}/${id}`).read(parseCall(query), options)) as AppAnswer;
       if ("value" in answer) return answer.value;
-      throw refusedError(answer.refusal, `The query of ${nameRoom(`${name}/${id}`)}`, "not-applied", {});
+      throw refusedError(answer.refusal, `The query of ${nameRoom(`${name}/${id}`)}`, { outcome: "not-applied" });
     },
   };
 }
@@ -60,7 +60,7 @@ async function requireKeyed({ client }: Quorate, machine: string, options: CallO
   const kind = await new MachineReader(client, options).findKind(machine);
   if (kind === null || kind === "keyed") return;
   const message = `machine "${machine}" is not keyed, so it has no rooms. Use: quorate machine read ${machine} (or call, export, log)`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message, { machine });
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
 }
 
 function parseCall(given: unknown): readonly [name: string, input: unknown] {
@@ -68,7 +68,7 @@ function parseCall(given: unknown): readonly [name: string, input: unknown] {
   const fields = typeof given === "object" && given !== null && !Array.isArray(given) ? Object.entries(given) : [];
   if (fields.length === 1) return fields[0]!;
   const message = `name the function of a deployed room with its argument, as in '{"add":500}', or alone, as in '"clear"'`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 function orNull(...codes: readonly string[]): (error: unknown) => null {

@@ -84,5 +84,7 @@ function fail(why: string): void {
 
 function checkName(queue: string): string {
   if (/^[^/]+$/u.test(queue)) return queue;
-  throw new QuorateError("BAD_OPTION", "not-applied", "the name of a queue is not empty, and has no slash");
+  throw new QuorateError("BAD_OPTION", "the name of a queue is not empty, and has no slash", {
+    outcome: "not-applied",
+  });
 }

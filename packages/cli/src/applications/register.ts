@@ -105,7 +105,9 @@ async function repair(name: string, options: RegisterOptions & { readonly accept
 
 async function change(name: string, options: ChangeOptions): Promise<void> {
   if (!areNamed(options.store))
-    throw new QuorateError("BAD_OPTION", "not-applied", "the stores of a ring need names. Write --store NAME=ADDRESS");
+    throw new QuorateError("BAD_OPTION", "the stores of a ring need names. Write --store NAME=ADDRESS", {
+      outcome: "not-applied",
+    });
   const { add = [], remove = [], copies: n, acceptLoss } = options;
   const wanted = {
     add,

@@ -56,14 +56,11 @@ export async function readRooms(file: string, overwrites: boolean): Promise<read
     }
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    throw new QuorateError(
-      error.code,
-      error.outcome,
-      `${error.message}. Nothing was imported`,
-      error.detail,
-      null,
-      error,
-    );
+    throw new QuorateError(error.code, `${error.message}. Nothing was imported`, {
+      outcome: error.outcome,
+      detail: error.detail,
+      cause: error,
+    });
   }
   return [...edits.values()];
 }
@@ -129,7 +126,9 @@ export async function importRooms(
   const importOne = async (edit: RoomEdit): Promise<void> => {
     const outcome = await rooms.edit(edit, limit);
     if (outcome === "other-version")
-      throw new QuorateError("NOT_ACTIVE", "not-applied", `its version ${edit.record![1]} is not the one in force`);
+      throw new QuorateError("NOT_ACTIVE", `its version ${edit.record![1]} is not the one in force`, {
+        outcome: "not-applied",
+      });
     if (outcome === "done") result.imported += 1;
     else result.skipped.push(edit.replaceRoom);
   };
@@ -144,12 +143,9 @@ export async function importRooms(
   const [key, error] = failures[0]!;
   if (!(error instanceof QuorateError)) throw error;
   const message = `the import stopped at room ${JSON.stringify(key)}, after ${result.imported} rooms, and can be repeated: ${error.message}`;
-  throw new QuorateError(
-    error.code,
-    result.imported > 0 || failures.length > 1 ? "unknown" : error.outcome,
-    message,
-    { key },
-    null,
-    error,
-  );
+  throw new QuorateError(error.code, message, {
+    outcome: result.imported > 0 || failures.length > 1 ? "unknown" : error.outcome,
+    detail: { key },
+    cause: error,
+  });
 }

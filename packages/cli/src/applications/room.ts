@@ -71,7 +71,7 @@ function withRooms<T>(
 async function list(machine: string | undefined, prefix: string | undefined, options: ListOptions): Promise<void> {
   if (machine === undefined) {
     if (options.states || options.after !== "" || options.limit !== undefined)
-      throw new QuorateError("BAD_OPTION", "not-applied", "--after, --limit and --states need a machine");
+      throw new QuorateError("BAD_OPTION", "--after, --limit and --states need a machine", { outcome: "not-applied" });
     const names = await withCluster(options, async (quorate) => [
       ...(await findKeyedMachines(quorate, timeoutOf(options))).filter((name) => name !== APP_MACHINE),
       ...(await listDeployedRooms(quorate, timeoutOf(options))),
@@ -113,7 +113,8 @@ async function call(machine: string, key: string, text: string, options: CommonO
 
 async function watch(machine: string, prefix: string | undefined, options: WatchOptions): Promise<void> {
   const { json, exact, cursor } = options;
-  if (exact && prefix === undefined) throw new QuorateError("BAD_OPTION", "not-applied", "--exact needs a key");
+  if (exact && prefix === undefined)
+    throw new QuorateError("BAD_OPTION", "--exact needs a key", { outcome: "not-applied" });
   await withRooms(machine, "", options, async ({ all: { rooms }, start }) => {
     const stop = new AbortController();
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => stop.abort());
@@ -182,7 +183,7 @@ async function importFrom(
     const other = edits.find(({ replaceRoom }) => !replaceRoom.startsWith(start));
     if (other === undefined) return importRooms(all, edits, timeoutOf(options));
     const message = `the key "${other.replaceRoom}" does not begin with "${start}", as in an export of this room. Nothing was imported`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   });
   const { imported, skipped } = result;
   print(options.json ? JSON.stringify(result) : `imported ${imported} rooms`);

@@ -99,7 +99,8 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
 async function save(file: string, options: SaveOptions): Promise<void> {
   const { data, endpoints, machine, json, allowPartial, skipStep = [] } = options;
   if (data === undefined) {
-    if (skipStep.length > 0) throw new QuorateError("BAD_OPTION", "not-applied", "--skip-step needs --data");
+    if (skipStep.length > 0)
+      throw new QuorateError("BAD_OPTION", "--skip-step needs --data", { outcome: "not-applied" });
     const saved = await withCluster(options, (quorate) =>
       saveSnapshot(quorate, { endpoints, file, allowPartial, ...timeoutOf(options) }),
     );
@@ -269,7 +270,9 @@ function groupToJson({ note, head }: SavedSnapshot): Readonly<Record<string, unk
 function parseNodes(text: string): number[] {
   const nodes = splitList(text).map(Number);
   if (nodes.some((node) => !Number.isInteger(node)))
-    throw new QuorateError("BAD_OPTION", "not-applied", `--nodes ${text} is not a list of node ids such as 1,2,3`);
+    throw new QuorateError("BAD_OPTION", `--nodes ${text} is not a list of node ids such as 1,2,3`, {
+      outcome: "not-applied",
+    });
   return nodes;
 }
 

@@ -68,7 +68,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
     const why = explainMissingLeader(answers);
     if (why === "") return;
     if (answers.some(({ oldData }) => oldData !== undefined)) await printOldDataAdvice(options);
-    throw new QuorateError("NO_LEADER", "not-applied", why);
+    throw new QuorateError("NO_LEADER", why, { outcome: "not-applied" });
   });
 }
 
@@ -107,7 +107,9 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
   );
   if (all.some(({ why }) => why === undefined)) return all;
   const tried = all.map(({ endpoint, why }) => `${endpoint}: ${why}`).join("; ");
-  throw new QuorateError("NO_REPLICA", "not-applied", `no node answered. ${tried}. Start a cluster with: quorate up`);
+  throw new QuorateError("NO_REPLICA", `no node answered. ${tried}. Start a cluster with: quorate up`, {
+    outcome: "not-applied",
+  });
 }
 
 function roleOf(answer: NodeAnswer): string {

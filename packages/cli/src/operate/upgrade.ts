@@ -114,7 +114,7 @@ async function convertAll(quorate: Quorate, options: CommonOptions): Promise<voi
     });
   if (failures.length === 0) return;
   const advice = "They are unchanged. Read one to see the error, correct the function, and run this command again";
-  throw new QuorateError("UPGRADE_FAILED", "not-applied", `${failures.join("; ")}. ${advice}`);
+  throw new QuorateError("UPGRADE_FAILED", `${failures.join("; ")}. ${advice}`, { outcome: "not-applied" });
 }
 
 function versionsOf(answer: NodeAnswer): Readonly<Record<string, string | number>> {
@@ -141,7 +141,8 @@ async function activate(
 ): Promise<void> {
   const answers = requireOneCluster(await askAll(client, { ...options, timeout: limit.timeoutMs }));
   const leader = answers.find(({ role }) => role === "leader");
-  if (leader === undefined) throw new QuorateError("NO_LEADER", "not-applied", explainMissingLeader(answers));
+  if (leader === undefined)
+    throw new QuorateError("NO_LEADER", explainMissingLeader(answers), { outcome: "not-applied" });
   const nodes = new NodeAccess(client);
   await nodes.activateVersions(leader.endpoint, options.force, limit);
   // If the release has brought the first keyed machines, their groups do not exist yet. One node is
@@ -175,5 +176,5 @@ async function activateKeyed(
   }
   if (waiting.size === 0) return;
   const why = `the new versions are not in force in ${waiting.size} groups, which have no leader: run the command again`;
-  throw new QuorateError("NO_LEADER", "unknown", why);
+  throw new QuorateError("NO_LEADER", why, { outcome: "unknown" });
 }

@@ -94,7 +94,7 @@ async function requireAnswers({ client }: Quorate, groups: readonly number[], li
   if (silent.length === 0) return;
   const { code, message } = failures.get(silent[0]!)!;
   const text = `no answer. ${message} To see more: quorate group list`;
-  throw new QuorateError(code, "not-applied", showNote({ groups: silent, text }));
+  throw new QuorateError(code, showNote({ groups: silent, text }), { outcome: "not-applied" });
 }
 
 async function* readAll(quorate: Quorate, catalog: CatalogState, limit: Limit): AsyncGenerator<Finding> {
@@ -102,7 +102,7 @@ async function* readAll(quorate: Quorate, catalog: CatalogState, limit: Limit): 
     const { groups: reported } = await addReports(quorate, catalog);
     if (reported.length > catalog.groups.length) return reported;
     const message = "the machines of some groups are not known, because their nodes sent no report";
-    throw new QuorateError("NO_REPLICA", "not-applied", `${message}. See: quorate node list`);
+    throw new QuorateError("NO_REPLICA", `${message}. See: quorate node list`, { outcome: "not-applied" });
   });
   const inForce = new Set(groups.flatMap(({ versions }) => versions.map(([name]) => name)));
   yield { kind: "kv", name: "", count: await countOf(quorate.kv.scan(ALL, limit)) };

@@ -103,14 +103,10 @@ async function readOrCreateAuthority(folder: string, cluster: string, days: numb
     return created;
   }
   const refuse = (why: string, cause?: unknown): QuorateError =>
-    new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      `no certificate was made: the authority in ${folder} ${why}`,
-      {},
-      null,
+    new QuorateError("BAD_OPTION", `no certificate was made: the authority in ${folder} ${why}`, {
+      outcome: "not-applied",
       cause,
-    );
+    });
   let authority: CertificateWithKey & ReturnType<typeof inspectAuthority>;
   try {
     const files = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };

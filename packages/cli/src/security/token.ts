@@ -277,5 +277,5 @@ function describeGrants(token: Partial<Grants>): string {
 }
 
 function tokensError(why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `the tokens were not changed: ${why}`);
+  return new QuorateError("BAD_OPTION", `the tokens were not changed: ${why}`, { outcome: "not-applied" });
 }

@@ -15,6 +15,6 @@ export async function ignoreInGit(folder: string, patterns: readonly string[]): 
   const lineBreak = text === "" || text.endsWith("\n") ? "" : "\n";
   await appendFile(file, `${lineBreak}${missing.join("\n")}\n`).catch((cause: unknown) => {
     const message = `${file} cannot be written: ${reasonOf(cause)}. Make it writable, or add these lines to it: ${missing.join(" ")}`;
-    throw new QuorateError("NOT_WRITABLE", "not-applied", message, { file }, null, cause);
+    throw new QuorateError("NOT_WRITABLE", message, { outcome: "not-applied", detail: { file }, cause });
   });
 }

@@ -53,14 +53,18 @@ async function importMachines(file: string): Promise<readonly MachineDefinition<
     exported = (await importFile(resolve(file))) as Readonly<Record<string, unknown>>;
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new QuorateError("BAD_OPTION", "not-applied", `${file} cannot be imported: ${why}`, { file }, null, cause);
+    throw new QuorateError("BAD_OPTION", `${file} cannot be imported: ${why}`, {
+      outcome: "not-applied",
+      detail: { file },
+      cause,
+    });
   }
   // A CommonJS module has each export twice: by its name, and in `default`.
   const values = new Set([exported, exported["default"]].flatMap((each) => Object.values(each ?? {})));
   const machines = [...values].filter(isMachine);
   if (machines.length > 0) return machines;
   const message = `${file} exports no state machine. Export what fromReducer() returns: export const counter = fromReducer(…)`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { file } });
 }
 
 /** The errors with which Node.js refuses TypeScript, a part of it such as `enum`, or its forms of imports. */

@@ -85,7 +85,7 @@ export function identityOf({
     const [source, without] =
       tokenFile === undefined ? [TOKEN_VARIABLE, "unset it"] : [tokenFile, "leave out --token-file"];
     const message = `${source} is empty. Put a token into it, or ${without} to connect without a token`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   return { ...(tls === undefined ? {} : { tls }), ...(token === "" ? {} : { token }) };
 }
@@ -95,7 +95,7 @@ export function readToken(file: string, flag: string = "--token-file"): string {
     return readTextFile(file).trim();
   } catch (cause) {
     const message = `the token cannot be read: ${(cause as Error).message}. Check ${flag}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", cause });
   }
 }
 
@@ -237,7 +237,7 @@ async function rejectIfUnreachable(client: Client, ms: number, signal: AbortSign
     .join("; ");
   throw new QuorateError(
     "NO_REPLICA",
-    "not-applied",
     `no node can be reached. ${tried}. Check the addresses (--endpoints, QUORATE_ENDPOINTS), or start a cluster: quorate up`,
+    { outcome: "not-applied" },
   );
 }

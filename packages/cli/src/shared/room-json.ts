@@ -49,7 +49,7 @@ export function parseArgument(what: string, text: string): unknown {
     return parseExactJson(text);
   } catch (cause) {
     const message = `the ${what} must be JSON, such as '{"join":"Ann"}' or '"hello"': ${reasonOf(cause)}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", cause });
   }
 }
 

@@ -107,5 +107,5 @@ function readManifest(file: string): PackageJson {
 }
 
 function refusal(why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `nothing was written: ${why}`);
+  return new QuorateError("BAD_OPTION", `nothing was written: ${why}`, { outcome: "not-applied" });
 }

@@ -25,14 +25,14 @@ export function allowFewerOption(): Option {
 export function refuseFewer(fewer: string | null, saferStep: string): void {
   if (fewer === null) return;
   const message = `nothing was changed. ${fewer}. ${saferStep}, or confirm with --allow-fewer`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 /** Refuses a change after which the cluster would survive fewer failures, or if no report shows the groups. */
 export function refuseFewerCopies(view: View, change: Parameters<typeof findFewerCopies>[1], saferStep: string): void {
   if (groupsOf(view).length === 0) {
     const message = "nothing was changed. No node has reported its groups in time. Try again";
-    throw passingRefusal(new QuorateError("BAD_OPTION", "not-applied", message));
+    throw passingRefusal(new QuorateError("BAD_OPTION", message, { outcome: "not-applied" }));
   }
   refuseFewer(findFewerCopies(view, change), saferStep);
 }
@@ -61,7 +61,10 @@ export function withChange<T>(
     options,
     (quorate) =>
       new Promise<T>((resolve, reject) => {
-        const timer = setTimeout(() => reject(new QuorateError("DEADLINE", "unknown", message)), timeout + GRACE_MS);
+        const timer = setTimeout(
+          () => reject(new QuorateError("DEADLINE", message, { outcome: "unknown" })),
+          timeout + GRACE_MS,
+        );
         timer.unref();
         persist(quorate).then(resolve, reject);
       }),

@@ -115,7 +115,7 @@ export function findGroup(groups: readonly GroupState[], number: number): GroupS
   const found = groups.find(({ group }) => group === number);
   if (found !== undefined) return found;
   const message = `no node reports a replica of group ${number}. To see all groups: quorate group list`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 function nodesOf(members: readonly MemberState[]): string {

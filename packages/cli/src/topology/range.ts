@@ -91,8 +91,8 @@ export async function operate(
   if (moved.problems.length > 0)
     throw new QuorateError(
       "REFUSED",
-      "unknown",
       `not everything has moved: ${moved.problems.join("; ")}. See: quorate range list`,
+      { outcome: "unknown" },
     );
   if (!options.json) print(summary);
 }
@@ -122,10 +122,12 @@ export async function withOperator<T>(
 
 function findSpan({ keyspace, tenant, machine }: PlaceOptions, quorate: Quorate): MachineRange {
   if (machine === KEYSPACE_MACHINE)
-    throw new QuorateError("BAD_OPTION", "not-applied", "name a keyspace with --keyspace");
+    throw new QuorateError("BAD_OPTION", "name a keyspace with --keyspace", { outcome: "not-applied" });
   if (machine !== undefined) return { machine, ...ALL_KEYS };
   if (keyspace === undefined)
-    throw new QuorateError("BAD_OPTION", "not-applied", "name a keyspace with --keyspace, or rooms with --machine");
+    throw new QuorateError("BAD_OPTION", "name a keyspace with --keyspace, or rooms with --machine", {
+      outcome: "not-applied",
+    });
   // These calls check the names, and send nothing.
   if (tenant === undefined) quorate.keyspace(keyspace);
   else quorate.tenants(keyspace).at(tenant);
@@ -146,7 +148,9 @@ async function list(options: PlaceOptions): Promise<void> {
   const all = listRanges(view);
   const isReported = all.some((range) => range.machine === machine);
   if (machine !== undefined && !isReported && !view.catalog.inMainGroup.includes(machine))
-    throw new QuorateError("UNKNOWN_MACHINE", "not-applied", `no group reports ranges of a machine "${machine}"`);
+    throw new QuorateError("UNKNOWN_MACHINE", `no group reports ranges of a machine "${machine}"`, {
+      outcome: "not-applied",
+    });
   const isShown = (range: OwnedRange): boolean =>
     within === null || (range.machine === within.machine && overlaps(range, within));
   const ranges = all.filter(isShown).map((range) => ({ ...range, note: noteOf(view, range) }));

@@ -198,15 +198,11 @@ export class EndpointRequests {
         // If any replica may answer, let another one answer the next request.
         if (endpoint === null && request.link !== null) this.#replicas.avoid(request.link, words);
         reject(
-          new QuorateError(
-            code,
+          new QuorateError(code, `${name} ${words}`, {
             outcome,
-            `${name} ${words}`,
-            endpoint === null ? detail : { endpoint },
-            null,
-            undefined,
+            detail: endpoint === null ? detail : { endpoint },
             reason,
-          ),
+          }),
         );
       };
       const request: EndpointRequest = {

@@ -171,7 +171,10 @@ export class GroupClient implements Caller {
     return new Promise((resolve, reject) => {
       const stopLimit = limitCall(this.#clock, timeoutMs, signal, (code, why) =>
         reject(
-          new QuorateError(code, "unknown", `${what}: ${why}. The log is still being asked; ask again.`, {}, request),
+          new QuorateError(code, `${what}: ${why}. The log is still being asked; ask again.`, {
+            outcome: "unknown",
+            request,
+          }),
         ),
       );
       this.#sessions.settle(session, request.number, (settlement) => {
@@ -233,7 +236,7 @@ export class GroupClient implements Caller {
     const { endpoints, refusals } = this.links;
     const { code, words, detail } = endpoints.report(refusals, this.#group);
     const createError = (what: string): QuorateError =>
-      new QuorateError(code ?? "NO_REPLICA", "not-applied", `${what}. ${words}`, detail);
+      new QuorateError(code ?? "NO_REPLICA", `${what}. ${words}`, { outcome: "not-applied", detail });
     const watchError = createError("The watch found no replica");
     const mayPass = isLaterRefusal(watchError);
     this.#requests.failUnsent(mayPass);
@@ -282,5 +285,5 @@ export class GroupClient implements Caller {
 
 /** Returns the error for a request to a closed client. `what` is the subject of its message. */
 export function closedError(what: string): QuorateError {
-  return new QuorateError("CLOSED", "not-applied", `${what}: the client is closed. Make a new one.`);
+  return new QuorateError("CLOSED", `${what}: the client is closed. Make a new one.`, { outcome: "not-applied" });
 }

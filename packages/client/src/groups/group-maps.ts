@@ -105,10 +105,15 @@ export class GroupMaps {
       stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => {
         const message = `The keys of machine "${machine}" were not found: ${why}.`;
         const error = waiter.unknown ?? this.#lastError;
-        if (code === "ABORTED" || error === null) waiter.reject(new QuorateError(code, "not-applied", message));
+        if (code === "ABORTED" || error === null)
+          waiter.reject(new QuorateError(code, message, { outcome: "not-applied" }));
         else
           waiter.reject(
-            new QuorateError(error.code, "not-applied", `${message} ${error.message}`, error.detail, null, error),
+            new QuorateError(error.code, `${message} ${error.message}`, {
+              outcome: "not-applied",
+              detail: error.detail,
+              cause: error,
+            }),
           );
       });
       if (!this.#isAsking) void this.#askUntilFound();
@@ -189,10 +194,10 @@ export class GroupMaps {
 
 function closedError(machine: string): QuorateError {
   const message = `The keys of machine "${machine}" were not found: the client is closed. Make a new one.`;
-  return new QuorateError("CLOSED", "not-applied", message);
+  return new QuorateError("CLOSED", message, { outcome: "not-applied" });
 }
 
 function invalidMap(cause: unknown): QuorateError {
   const message = "A node has sent a map of groups that this client cannot read. Use the release of the nodes.";
-  return new QuorateError("BAD_COMMAND", "not-applied", message, {}, null, cause);
+  return new QuorateError("BAD_COMMAND", message, { outcome: "not-applied", cause });
 }

@@ -182,7 +182,7 @@ export class RangeRouter {
     const { clock, timeoutMs: defaultMs } = this.#options;
     const { timeoutMs = defaultMs, signal } = options;
     return limitWait(clock, timeoutMs, signal, shared, (code, why) =>
-      notFound(machine, new QuorateError(code, "not-applied", `A lookup ended: ${why}.`)),
+      notFound(machine, new QuorateError(code, `A lookup ended: ${why}.`, { outcome: "not-applied" })),
     );
   }
 
@@ -213,7 +213,9 @@ export class RangeRouter {
         await this.#askNode(machine, key, within(lookupMs));
         const range = this.find(machine, key);
         if (range !== null) return range;
-        throw new QuorateError("DEADLINE", "not-applied", "The keys are moving, and the nodes name an earlier owner.");
+        throw new QuorateError("DEADLINE", "The keys are moving, and the nodes name an earlier owner.", {
+          outcome: "not-applied",
+        });
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         // A watch has no time limit, and follows its keys through a later refusal.
@@ -249,14 +251,17 @@ export class RangeRouter {
     const confirmedAt = isFresh ? cache.time : -1;
     const answer = await askToLocate(locateCodecs.request.encode({ machine, key, isFresh }), options);
     const hint = locateCodecs.answer.decode(answer);
-    if (!hasKey(hint, key)) throw new QuorateError("BAD_COMMAND", "not-applied", "A node has named another range.");
+    if (!hasKey(hint, key))
+      throw new QuorateError("BAD_COMMAND", "A node has named another range.", { outcome: "not-applied" });
     this.#add(cache, hint, confirmedAt);
   }
 
   #pause(tries: number, { signal }: CallOptions): Promise<void> {
     return new Promise((resolve, reject) => {
       limitCall(this.#options.clock, pauseMsAfter(tries), signal, (code, why) =>
-        code === "DEADLINE" ? resolve() : reject(new QuorateError(code, "not-applied", `A lookup ended: ${why}.`)),
+        code === "DEADLINE"
+          ? resolve()
+          : reject(new QuorateError(code, `A lookup ended: ${why}.`, { outcome: "not-applied" })),
       );
     });
   }
@@ -269,5 +274,5 @@ function pauseMsAfter(tries: number): number {
 function notFound(machine: string, cause: QuorateError): QuorateError {
   const what = machine === KEYSPACE_MACHINE ? "a keyspace" : `machine "${machine}"`;
   const message = `The group with the keys of ${what} was not found. ${cause.message}`;
-  return new QuorateError(cause.code, "not-applied", message, cause.detail, null, cause);
+  return new QuorateError(cause.code, message, { outcome: "not-applied", detail: cause.detail, cause });
 }

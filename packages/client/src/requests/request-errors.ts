@@ -35,7 +35,7 @@ export function requestError(
   const sentences = [withFullStop(`${request.describe()} ${why}`), explanation, settleHint].filter(
     (sentence) => sentence !== "",
   );
-  return new QuorateError(code, outcome, sentences.join(" "), detail, request.id, undefined, reason);
+  return new QuorateError(code, sentences.join(" "), { outcome, detail, request: request.id, reason });
 }
 
 /**
@@ -59,7 +59,7 @@ export function refusalError(request: Request, frame: ErrorFrame): QuorateError 
   // The stored result for an unknown machine does not name it.
   const reason = code === "UNKNOWN_MACHINE" ? reasonOfUnknown(machineNameOf(request.content.machine)) : frame.reason;
   if (code === "REFUSED" && request.content.kind === "read")
-    return refusedError(reasonInMessage(frame.message), request.describe(), "not-applied", {});
+    return refusedError(reasonInMessage(frame.message), request.describe(), { outcome: "not-applied" });
   if (!frame.settled) {
     const outcome = code === "MACHINE_FAULT" && request.content.kind === "call" ? "applied" : "not-applied";
     return requestError(request, code, outcome, `was refused: ${frame.message}`, "", {}, reason);
@@ -67,7 +67,7 @@ export function refusalError(request: Request, frame: ErrorFrame): QuorateError 
   // The client itself refuses a copy for another cluster as `not-applied`, but the first cluster may have applied one.
   const outcome = code === "SESSION_ENDED" && request.mayBeApplied ? "unknown" : frame.outcome;
   if (code !== "REFUSED") return requestError(request, code, outcome, `ended: ${frame.message}`, "", {}, reason);
-  return refusedError(reasonInMessage(frame.message), request.describe(), outcome, {}, request.id, reason);
+  return refusedError(reasonInMessage(frame.message), request.describe(), { outcome, request: request.id, reason });
 }
 
 export function overloadError(request: Request, group: number): QuorateError {

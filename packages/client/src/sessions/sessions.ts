@@ -175,7 +175,10 @@ export class Sessions {
       stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => {
         const { code: cause, words, detail } = code === "DEADLINE" ? report() : NO_REPORT;
         waiter.reject(
-          new QuorateError(cause ?? code, "not-applied", `No session was opened: ${why}. ${words}`.trimEnd(), detail),
+          new QuorateError(cause ?? code, `No session was opened: ${why}. ${words}`.trimEnd(), {
+            outcome: "not-applied",
+            detail,
+          }),
         );
       });
       wakeAt(0);
@@ -260,7 +263,9 @@ export class Sessions {
    */
   close(done: () => void): void {
     this.#closed = true;
-    this.#rejectAll(new QuorateError("CLOSED", "not-applied", "No session was opened: the client is closed."));
+    this.#rejectAll(
+      new QuorateError("CLOSED", "No session was opened: the client is closed.", { outcome: "not-applied" }),
+    );
     const session = this.#current;
     this.#current = null;
     this.#lapsed?.end();
@@ -277,7 +282,9 @@ export class Sessions {
    */
   giveUp(): boolean {
     if (!this.#options.endsWithClient) return false;
-    this.#rejectAll(new QuorateError("SESSION_ENDED", "not-applied", "No session was opened: the page was left."));
+    this.#rejectAll(
+      new QuorateError("SESSION_ENDED", "No session was opened: the page was left.", { outcome: "not-applied" }),
+    );
     const givenUp = this.#current;
     if (givenUp === null) return true;
     this.#current = null;

@@ -241,10 +241,9 @@ export class Watch implements ResponseHandler {
     if (knownCode === null || !(FINAL_CODES.has(knownCode) || isOverloadedTooLong))
       return this.#owner.refused(link, message);
     const subject = `The watch of "${this.#options.machine}"`;
-    if (knownCode === "REFUSED") return this.end(refusedError(reasonInMessage(message), subject, "not-applied", {}));
-    this.end(
-      new QuorateError(knownCode, "not-applied", `${subject} was refused: ${message}`, {}, null, undefined, reason),
-    );
+    if (knownCode === "REFUSED")
+      return this.end(refusedError(reasonInMessage(message), subject, { outcome: "not-applied" }));
+    this.end(new QuorateError(knownCode, `${subject} was refused: ${message}`, { outcome: "not-applied", reason }));
   }
 
   /**

@@ -78,7 +78,7 @@ export class Watches implements WatchOwner {
     const watch = new Watch(this, { machine, request, limits, windowBytes, overloadedMs, newestOnly, endsWithCluster });
     this.#openWatches.add(watch);
     watch.onEnd = limitCall(clock, timeoutMs, signal, (code, why) =>
-      watch.end(new QuorateError(code, "not-applied", `The watch of "${machine}" ended: ${why}.`)),
+      watch.end(new QuorateError(code, `The watch of "${machine}" ended: ${why}.`, { outcome: "not-applied" })),
     );
     this.#resume(watch);
     this.#options.wakeAt(0);

@@ -69,7 +69,7 @@ export async function planDeploy(
   const { timeoutMs } = options;
   if (byteLength(bundle.code) > CODE_BYTES_MAX) {
     const message = `${bundle.file} has ${byteLength(bundle.code)} bytes with its imports, and ${CODE_BYTES_MAX} are allowed. Move what only clients need to another file`;
-    throw new QuorateError("TOO_LARGE", "not-applied", message);
+    throw new QuorateError("TOO_LARGE", message, { outcome: "not-applied" });
   }
   const current = await readSettled(quorate, clock, timeoutMs);
   const old = aboutOf(current)?.manifest ?? EMPTY_MANIFEST;
@@ -151,7 +151,7 @@ async function readSettled(quorate: Quorate, clock: Clock, timeoutMs: number): P
       ahead === undefined
         ? "the cluster has not created its groups yet"
         : `group ${ahead.group} has a later deploy than the main group`;
-    throw new QuorateError("DEADLINE", "not-applied", `Nothing was deployed: ${why}. See: quorate status`);
+    throw new QuorateError("DEADLINE", `Nothing was deployed: ${why}. See: quorate status`, { outcome: "not-applied" });
   }
 }
 
@@ -184,7 +184,7 @@ function explainMissingFlag(error: unknown): never {
   if (!(error instanceof QuorateError) || error.code !== "UNKNOWN_MACHINE") throw error;
   const message =
     "This cluster takes no deploys. Start every node with --allow-deploy; quorate upgrade status names those that lack it.";
-  throw new QuorateError(error.code, "not-applied", message, error.detail, null, error);
+  throw new QuorateError(error.code, message, { outcome: "not-applied", detail: error.detail, cause: error });
 }
 
 function byteLength(text: string): number {

@@ -66,5 +66,5 @@ async function raiseKeyedGroup(quorate: Quorate, group: number, above: number, o
   const { revision } = await callRanges(quorate, group, { kind: "inquire", attempt }, options);
   if (revision > above) return true;
   const message = `the fencing tokens of group ${group} were not raised, because it is closed for a repair. Repeat the command after the repair. See: quorate range report`;
-  throw new QuorateError("NOT_ACTIVE", "not-applied", message, { group });
+  throw new QuorateError("NOT_ACTIVE", message, { outcome: "not-applied", detail: { group } });
 }

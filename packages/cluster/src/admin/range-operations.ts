@@ -258,7 +258,7 @@ export class RangeOperator {
         if (!isComplete(view) || view.groups.some(({ isClosed, isMoving }) => isClosed || isMoving)) {
           const why =
             "some groups have no leader, wait for a repair, or run an older release. See: quorate group list, quorate upgrade status";
-          throw new QuorateError("NO_LEADER", "not-applied", why);
+          throw new QuorateError("NO_LEADER", why, { outcome: "not-applied" });
         }
         if (within !== undefined && !rangesByMachine(view).has(within.machine)) throw unknownMachine(within.machine);
         if (within !== undefined && !mayMove(catalog, within.machine)) throw noConsent(within.machine);
@@ -272,7 +272,7 @@ export class RangeOperator {
     await addEmptyGroups(this.#quorate, this.#ask, view, { count: 1, isKept: false }, this.#limit);
     const group = findEmptyGroup(await this.#readSettled());
     if (group !== undefined) return group;
-    throw new QuorateError("TOO_STALE", "not-applied", "another split took the new group. Try again");
+    throw new QuorateError("TOO_STALE", "another split took the new group. Try again", { outcome: "not-applied" });
   }
 
   async #move(orders: readonly MoveOrder[], cut: Cut | null): Promise<Moved> {
@@ -353,7 +353,7 @@ function findEmptyGroup({ groups }: RangeView): number | undefined {
 }
 
 function refusal(why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", why);
+  return new QuorateError("BAD_OPTION", why, { outcome: "not-applied" });
 }
 
 function noConsent(machine: string): QuorateError {
@@ -361,7 +361,10 @@ function noConsent(machine: string): QuorateError {
 }
 
 function unknownMachine(machine: string): QuorateError {
-  return new QuorateError("UNKNOWN_MACHINE", "not-applied", `the cluster has no keyed machine "${machine}"`, {
-    machine,
+  return new QuorateError("UNKNOWN_MACHINE", `the cluster has no keyed machine "${machine}"`, {
+    outcome: "not-applied",
+    detail: {
+      machine,
+    },
   });
 }

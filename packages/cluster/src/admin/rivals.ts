@@ -15,7 +15,7 @@ export function isLeftBehind(
 /** @throws QuorateError `WRONG_CLUSTER` if the nodes belong to several clusters. */
 export function requireOneCluster<T extends NodeAnswer>(answers: readonly T[]): readonly T[] {
   const rivals = explainRivalClusters(answers);
-  if (rivals !== "") throw new QuorateError("WRONG_CLUSTER", "not-applied", rivals);
+  if (rivals !== "") throw new QuorateError("WRONG_CLUSTER", rivals, { outcome: "not-applied" });
   return answers;
 }
 

@@ -20,7 +20,9 @@ export async function changeSiteSettings(
   const result = await quorate.machine(catalogMachine).call({ kind: "set-sites", change }, limit);
   if (result.kind !== "sites") throw new TypeError(`the catalog answered "set-sites" with "${result.kind}"`);
   if (result.refusal === "") return result.settings;
-  throw new QuorateError("BAD_OPTION", "not-applied", `the settings of the sites were not changed: ${result.refusal}`);
+  throw new QuorateError("BAD_OPTION", `the settings of the sites were not changed: ${result.refusal}`, {
+    outcome: "not-applied",
+  });
 }
 
 /**
@@ -41,5 +43,7 @@ export async function requireRegisteredNodes(
   const message =
     `the settings of the sites cannot change, because the site of ${nameNodes(missing)} is not known yet. ` +
     `Start every node, or remove the nodes that will not return`;
-  throw passingRefusal(new QuorateError("NOT_ACTIVE", "not-applied", message, { nodes: missing.join(", ") }));
+  throw passingRefusal(
+    new QuorateError("NOT_ACTIVE", message, { outcome: "not-applied", detail: { nodes: missing.join(", ") } }),
+  );
 }

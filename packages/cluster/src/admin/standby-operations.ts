@@ -117,11 +117,9 @@ export class StandbyOperator {
       const status = await this.status();
       if (holds(status)) return status;
       if (this.#clock.nowMs() < endMs) continue;
-      throw new QuorateError(
-        "DEADLINE",
-        "unknown",
-        [`${what} has not finished yet.`, ...describeStandby(status)].join("\n"),
-      );
+      throw new QuorateError("DEADLINE", [`${what} has not finished yet.`, ...describeStandby(status)].join("\n"), {
+        outcome: "unknown",
+      });
     }
   }
 
@@ -172,7 +170,8 @@ export class StandbyOperator {
         if (answer.code === "CLOSED" || (doubt !== undefined && this.#clock.nowMs() >= endMs)) throw doubt ?? answer;
       }
       if (doubt === undefined) {
-        const error = refusals[0] ?? new QuorateError("NO_REPLICA", "not-applied", `no node of site ${site} answers`);
+        const error =
+          refusals[0] ?? new QuorateError("NO_REPLICA", `no node of site ${site} answers`, { outcome: "not-applied" });
         throw 2 * reports.size <= inSite.length ? passingRefusal(error) : error;
       }
       if (this.#clock.nowMs() >= endMs) throw doubt;
@@ -272,7 +271,7 @@ export class StandbyOperator {
     const recorded = result.isOpen ? await this.#untilRecorded(result.timeline) : result.timeline;
     if (recorded === result.timeline) return result;
     const why = `timeline ${recorded} has replaced timeline ${result.timeline}. See: quorate site status`;
-    return new QuorateError("DEADLINE", "unknown", why);
+    return new QuorateError("DEADLINE", why, { outcome: "unknown" });
   }
 
   /** Returns the timeline that the catalog names, which may be a later one. */
@@ -288,7 +287,9 @@ export class StandbyOperator {
       const recorded = state?.timeline?.number ?? 0;
       if (recorded >= timeline) return recorded;
     }
-    throw new QuorateError("DEADLINE", "unknown", `timeline ${timeline} is open, but ${why}. See: quorate site status`);
+    throw new QuorateError("DEADLINE", `timeline ${timeline} is open, but ${why}. See: quorate site status`, {
+      outcome: "unknown",
+    });
   }
 
   #readOldCatalog(): Promise<CatalogState> {

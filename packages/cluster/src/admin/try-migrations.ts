@@ -105,5 +105,5 @@ function requireSame(key: string, lacking: readonly string[], migrated: unknown,
 }
 
 export function refusal(why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `Nothing was deployed: ${why}.`);
+  return new QuorateError("BAD_OPTION", `Nothing was deployed: ${why}.`, { outcome: "not-applied" });
 }

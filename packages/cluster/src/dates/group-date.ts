@@ -83,7 +83,11 @@ export class GroupDate {
       // A cluster with full disks must still answer reads.
       if (outcome === "set" || (outcome !== "again" && outcome.code === "DISK_FULL")) return done(null);
       const why = outcome === "again" ? "its leader has changed" : outcome.message;
-      done(new QuorateError("NO_LEADER", "not-applied", `group ${this.#replica.group} cannot tell the date: ${why}`));
+      done(
+        new QuorateError("NO_LEADER", `group ${this.#replica.group} cannot tell the date: ${why}`, {
+          outcome: "not-applied",
+        }),
+      );
     });
   }
 
@@ -186,5 +190,5 @@ export class GroupDate {
 }
 
 export function noLeader(group: number): QuorateError {
-  return new QuorateError("NO_LEADER", "not-applied", `the leader of group ${group} is not known`);
+  return new QuorateError("NO_LEADER", `the leader of group ${group} is not known`, { outcome: "not-applied" });
 }

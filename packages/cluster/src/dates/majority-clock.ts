@@ -52,7 +52,11 @@ export class MajorityClock {
         if (unanswered > 0) return;
         cancelTimer();
         if (bounds !== null) return this.#judge(samples, bounds);
-        reject(new QuorateError("OVERLOADED", "not-applied", "the date is unknown: no majority has sent its clock"));
+        reject(
+          new QuorateError("OVERLOADED", "the date is unknown: no majority has sent its clock", {
+            outcome: "not-applied",
+          }),
+        );
       };
       const cancelTimer = this.#context.clock.after(PATIENCE_MS, () => {
         isImpatient = true;

@@ -79,7 +79,12 @@ export class NodeDates implements NodePart {
       date.beforeCommand((error) => {
         if (error === null) return submit(request, releasedTo, machine, command, done);
         done(
-          new QuorateError(error.code, "not-applied", error.message, error.detail, request, error),
+          new QuorateError(error.code, error.message, {
+            outcome: "not-applied",
+            detail: error.detail,
+            request,
+            cause: error,
+          }),
           undefined as never,
         );
       });

@@ -52,6 +52,11 @@ export async function callCode(
   } catch (error) {
     if (needsRunner !== true || !(error instanceof QuorateError) || error.code !== "BAD_COMMAND") throw error;
     const message = `Group ${group} takes this deploy once all nodes run this release of Quorate. See: quorate upgrade status`;
-    throw new QuorateError("NOT_ACTIVE", error.outcome, message, { group }, error.request, error);
+    throw new QuorateError("NOT_ACTIVE", message, {
+      outcome: error.outcome,
+      detail: { group },
+      request: error.request,
+      cause: error,
+    });
   }
 }

@@ -175,7 +175,7 @@ export class GroupRuns {
     const factor = ofSession.byNumber.size < FEW_JOBS ? 2 : 1;
     if (this.#commands >= factor * waitingCommandsMax || this.#bytes >= factor * waitingBytesMax) {
       const message = `group ${this.#group} has too many calls that wait for their methods. Try again later`;
-      const error = new QuorateError("OVERLOADED", "not-applied", message, {}, request);
+      const error = new QuorateError("OVERLOADED", message, { outcome: "not-applied", request });
       return this.#context.clock.endOfTurn(() => done(error, undefined as never));
     }
     const job = this.#createJob(ofSession.caller, submission, calls, [done]);
@@ -336,7 +336,7 @@ export class GroupRuns {
 
   /** The outcome is unknown, because another copy may have been applied. The `settle` tells. */
   #drop(job: Job): void {
-    this.#end(job, new QuorateError("OVERLOADED", "unknown", "the client has given up this call"));
+    this.#end(job, new QuorateError("OVERLOADED", "the client has given up this call", { outcome: "unknown" }));
   }
 
   /** Deploy rule 31. A job is held only for commands in flight to this log, never for an intent. */
@@ -549,7 +549,9 @@ export class GroupRuns {
     const message = `${nameRoom(job.calls[0]!.key)} has changed each time that its method ran. Try again`;
     this.#end(
       job,
-      job.obstacle ? unsettled(job.obstacle, "unknown") : new QuorateError("OVERLOADED", "unknown", message),
+      job.obstacle
+        ? unsettled(job.obstacle, "unknown")
+        : new QuorateError("OVERLOADED", message, { outcome: "unknown" }),
     );
   }
 

@@ -108,7 +108,9 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
         if (settled !== 0) runs.abandon(request.session, settled);
         const found = findCalls(machine, command);
         if (found === "forged") {
-          const error = new QuorateError("BAD_COMMAND", "not-applied", "a room takes calls, not their outcomes");
+          const error = new QuorateError("BAD_COMMAND", "a room takes calls, not their outcomes", {
+            outcome: "not-applied",
+          });
           return this.#context.clock.endOfTurn(() => done(error, undefined as never));
         }
         const change = found === null && runs.guesses.size > 0 ? findLockChange(machine, command) : null;
@@ -195,7 +197,9 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
       this.health.noteUnloadable(failure);
       this.#handOver();
     }
-    return new QuorateError("OVERLOADED", "not-applied", `node ${node} cannot run the application now: ${why}`);
+    return new QuorateError("OVERLOADED", `node ${node} cannot run the application now: ${why}`, {
+      outcome: "not-applied",
+    });
   }
 
   #handOver(): void {

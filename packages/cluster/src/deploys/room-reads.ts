@@ -140,14 +140,14 @@ export class RoomReads {
     if (loss.kind === "stopped" && !health.mayRetry(pending, loss, key, name)) {
       const message = `"${name}" of ${nameRoom(key)} was stopped, because ${loss.why}`;
       onQueryFailed(pending.group, key, message);
-      return this.#fail(pending, new QuorateError("MACHINE_FAULT", "not-applied", message));
+      return this.#fail(pending, new QuorateError("MACHINE_FAULT", message, { outcome: "not-applied" }));
     }
     if (reader?.hasGivenUp === true) this.#drop(pending);
     else gate.enqueue(pending.entrant);
   }
 
   #drop(pending: PendingRead): void {
-    this.#fail(pending, new QuorateError("DEADLINE", "not-applied", "the client has given up this read"));
+    this.#fail(pending, new QuorateError("DEADLINE", "the client has given up this read", { outcome: "not-applied" }));
   }
 
   #fail({ entrant, reject }: PendingRead, error: QuorateError): void {

@@ -111,5 +111,5 @@ export function unsettled(
   outcome: "unknown" | "not-applied",
 ): QuorateError {
   const { leader } = detail;
-  return new QuorateError(code, outcome, message, leader === undefined ? {} : { leader }, null, undefined, reason);
+  return new QuorateError(code, message, { outcome, detail: leader === undefined ? {} : { leader }, reason });
 }

@@ -237,7 +237,11 @@ export class Courier {
       if (waitingAt !== 0) return Array<Outcome>(waitingAt < 0 ? awaited.length : waitingAt).fill("done");
       await pause(this.#context.clock, LATER_MS);
     }
-    return [new QuorateError("DEADLINE", "not-applied", `it waits for effect ${group}:${id}, from before a move`)];
+    return [
+      new QuorateError("DEADLINE", `it waits for effect ${group}:${id}, from before a move`, {
+        outcome: "not-applied",
+      }),
+    ];
   }
 
   /** Deletes the receipts of the effects that `source` has finished (rule 48). */

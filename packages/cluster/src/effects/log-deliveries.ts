@@ -61,7 +61,7 @@ export class LogDeliveries {
     if (error === null || PASSING.some((reason) => hasInnerReason(error.message, reason))) return outcomes;
     if (error.code !== "BAD_COMMAND") return [...outcomes, error];
     const message = `the group of the log may not be upgraded yet. See: quorate upgrade status (${error.message})`;
-    return [...outcomes, new QuorateError("NOT_ACTIVE", "not-applied", message)];
+    return [...outcomes, new QuorateError("NOT_ACTIVE", message, { outcome: "not-applied" })];
   }
 
   #appenderOf(log: string): EffectAppender {

@@ -62,7 +62,9 @@ export function findNode({ nodes }: CatalogState, node: number): CatalogNode {
   const disks = nodes.filter((entry) => entry.node === node);
   const found = disks.find(({ state }) => state !== "removed") ?? disks.at(-1);
   if (found !== undefined) return found;
-  throw new QuorateError("BAD_OPTION", "not-applied", `the cluster has no node ${node}. To see all: quorate node list`);
+  throw new QuorateError("BAD_OPTION", `the cluster has no node ${node}. To see all: quorate node list`, {
+    outcome: "not-applied",
+  });
 }
 
 /** Returns the groups that have a replica on a node. */

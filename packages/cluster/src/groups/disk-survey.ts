@@ -71,7 +71,7 @@ export function reportDisk(
 ): DiskReport {
   const status = host?.status();
   if (host === null || status?.state !== "formed")
-    throw new QuorateError("NOT_FORMED", "not-applied", "this node has not opened its data folder yet");
+    throw new QuorateError("NOT_FORMED", "this node has not opened its data folder yet", { outcome: "not-applied" });
   const { node, incarnation, votesInNewGroups, diskFull, diskShortage } = status;
   const takesCheckpoints = diskShortage !== undefined && diskShortage.bytesToDelete !== null;
   const stored = new Set(host.storedGroups().map(({ group }) => group));
@@ -169,7 +169,7 @@ export class DiskSurvey {
       return [...preferFit(possible, canVote, count), ...fromMissingZone(fit, unfit), ...replicas];
     const who = unfit.length === 0 ? "no node can vote" : `${nameNodes(unfit.map(({ node }) => node))} cannot vote`;
     const message = `a new group would have no quorum, because ${who}. Start nodes that are down. For full or damaged disks, see: quorate status`;
-    throw new QuorateError("NO_REPLICA", "not-applied", message);
+    throw new QuorateError("NO_REPLICA", message, { outcome: "not-applied" });
   }
 }
 

@@ -158,7 +158,9 @@ export class KeyedGroups {
     if (error === null || !LACKS_MACHINE.has(error.code)) return null;
     // `UNKNOWN_MACHINE` would say that the log lacks the machine, and callers would try no other node.
     const code = error.code === "UNKNOWN_MACHINE" ? "LOG_NEWER" : error.code;
-    return new QuorateError(code, "not-applied", `node ${this.#context.node} has stopped a replica. ${error.message}`);
+    return new QuorateError(code, `node ${this.#context.node} has stopped a replica. ${error.message}`, {
+      outcome: "not-applied",
+    });
   }
 
   /**
@@ -212,7 +214,9 @@ export class KeyedGroups {
    */
   encodeMap(): Uint8Array {
     if (this.#knownGroups === null && this.#expectsGroups)
-      throw new QuorateError("NOT_FORMED", "not-applied", `it does not know the keyed groups yet. ${this.problem}`);
+      throw new QuorateError("NOT_FORMED", `it does not know the keyed groups yet. ${this.problem}`, {
+        outcome: "not-applied",
+      });
     return groupMapAnswer.encode(this.#knownGroups?.map ?? null);
   }
 
@@ -488,9 +492,8 @@ function missingMachines(node: number, names: readonly string[]): QuorateError {
   const list = names.map((name) => `"${name}"`).join(", ");
   return new QuorateError(
     "UNKNOWN_MACHINE",
-    "not-applied",
     `Node ${node} cannot start: its groups have the keyed state machines ${list}, and this program does not have them. ` +
       `Start a release that has them, with --machine, --actors or --allow-deploy (in createNode: machines, actors, allowDeploy): a machine cannot be removed from a log.`,
-    { node, machines: names.join(", ") },
+    { outcome: "not-applied", detail: { node, machines: names.join(", ") } },
   );
 }

@@ -100,7 +100,7 @@ export class NodeAccess {
       return await this.#client.askNode(relay.endpoint, TOPICS.forward, request, options);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      throw new QuorateError(error.code, error.outcome, error.message, { endpoint }, null, error);
+      throw new QuorateError(error.code, error.message, { outcome: error.outcome, detail: { endpoint }, cause: error });
     }
   }
 
@@ -118,7 +118,7 @@ export class NodeAccess {
 
   async #probe(endpoint: string, options: CallOptions): Promise<null> {
     if (endpoint.startsWith(NAME_PREFIX))
-      throw new QuorateError("NO_REPLICA", "not-applied", `no address of ${endpoint} is known`);
+      throw new QuorateError("NO_REPLICA", `no address of ${endpoint} is known`, { outcome: "not-applied" });
     await this.#client.status(endpoint, options);
     return null;
   }

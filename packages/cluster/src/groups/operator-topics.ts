@@ -31,7 +31,8 @@ export function operatorTopics(node: OperatedNode): Readonly<Record<string, Answ
   const change = (run: (replica: ServedReplica, done: Done) => void): Promise<Uint8Array> =>
     new Promise((resolve, reject) => {
       const replica = node.replica();
-      if (replica === null) throw new QuorateError("NOT_FORMED", "not-applied", "this node does not serve yet");
+      if (replica === null)
+        throw new QuorateError("NOT_FORMED", "this node does not serve yet", { outcome: "not-applied" });
       run(replica, (error) => (error === null ? resolve(new Uint8Array(0)) : reject(error)));
     });
   return {

@@ -38,5 +38,5 @@ export async function readNames({ client }: Pick<Quorate, "client">, request: Na
 /** The client must not take the `CLOSED` of the node's own client for its own. */
 function rethrowForClient(error: unknown): never {
   if (!(error instanceof QuorateError) || error.code !== "CLOSED") throw error;
-  throw new QuorateError("NO_REPLICA", "not-applied", "the node stops");
+  throw new QuorateError("NO_REPLICA", "the node stops", { outcome: "not-applied" });
 }

@@ -44,7 +44,7 @@ export class Locator {
 
   async locate(request: LocateRequest): Promise<RangeHint> {
     const { machine, key } = request;
-    if (key >= ROUTING_END) throw new QuorateError("BAD_COMMAND", "not-applied", "this is no routing key");
+    if (key >= ROUTING_END) throw new QuorateError("BAD_COMMAND", "this is no routing key", { outcome: "not-applied" });
     const endMs = this.#clock.nowMs() + WAIT_MS;
     const known = await this.#waitForGroups(machine, endMs);
     const initial = hintsOfMap(known.map, "").find((hint) => hasKey(hint, key))!;
@@ -59,7 +59,7 @@ export class Locator {
         if (error.code === "BAD_COMMAND" && machine !== KEYSPACE_MACHINE) return listed;
         if (error.code === "BAD_COMMAND") throw keyspacesNotActive();
         // The log of a new group has no machines yet. Codes such as `CLOSED` must not reach the client as its own.
-        throw new QuorateError("NO_LEADER", "not-applied", error.message);
+        throw new QuorateError("NO_LEADER", error.message, { outcome: "not-applied" });
       }
     });
     return machine === KEYSPACE_MACHINE ? hideOtherTenants(range, key) : range;
@@ -71,7 +71,9 @@ export class Locator {
     while (groups.known === null) {
       if (machine === KEYSPACE_MACHINE && !groups.requestGroups()) throw keyspacesNotActive();
       if (this.#clock.nowMs() >= endMs)
-        throw new QuorateError("NOT_FORMED", "not-applied", `the keyed groups do not exist yet: ${groups.problem}`);
+        throw new QuorateError("NOT_FORMED", `the keyed groups do not exist yet: ${groups.problem}`, {
+          outcome: "not-applied",
+        });
       await pause(this.#clock, 2 * RETRY_MS);
     }
     return groups.known;
@@ -112,7 +114,9 @@ export class Locator {
       if (errors.length > 0 && level === "linearizable") throw errors[0];
       await pause(this.#clock, RETRY_MS);
     }
-    throw new QuorateError("NO_LEADER", "not-applied", "the key is being moved or repaired, and has no owner yet");
+    throw new QuorateError("NO_LEADER", "the key is being moved or repaired, and has no owner yet", {
+      outcome: "not-applied",
+    });
   }
 }
 
@@ -151,5 +155,5 @@ function hideOtherTenants(range: RangeHint, key: string): RangeHint {
 function keyspacesNotActive(): QuorateError {
   const message =
     "keyspaces need this release on every node, and in force. To see what is missing: quorate upgrade status";
-  return new QuorateError("NOT_ACTIVE", "not-applied", message);
+  return new QuorateError("NOT_ACTIVE", message, { outcome: "not-applied" });
 }

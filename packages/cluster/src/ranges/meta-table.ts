@@ -38,7 +38,9 @@ export async function writeMetaTable(quorate: Client, ranges: readonly RangeHint
     );
     const result = codecs.result.decode(reply.bytes);
     if (result.kind === "refused")
-      throw new QuorateError("TOO_LARGE", "not-applied", `a row of the meta table was refused: ${result.code}`);
+      throw new QuorateError("TOO_LARGE", `a row of the meta table was refused: ${result.code}`, {
+        outcome: "not-applied",
+      });
   };
   for (const [key, hint] of rows) {
     const row = old.get(key);

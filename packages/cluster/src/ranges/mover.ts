@@ -155,7 +155,7 @@ export class Mover {
     const place = places.find(({ state }) => state !== "forwarded");
     if (place === undefined) return null;
     if (place.state === "leaving")
-      throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
+      throw new QuorateError("OVERLOADED", "an earlier slice is not resolved", { outcome: "not-applied" });
     const span = intersect(place.span, rest);
     const isTail = (move.reason ?? readSplitReason(move)) === "tail";
     const findPart = isTail ? () => this.#findLastKeys(move.from, span) : undefined;
@@ -190,7 +190,9 @@ export class Mover {
     const rest = run.spans[0]!;
     if (abort.cause === "late" || abort.cause === "silent") run.pace.noteMiss();
     if (pinned === null)
-      throw new QuorateError("REFUSED", "not-applied", `a slice did not move (${abort.cause}): ${abort.reason}`);
+      throw new QuorateError("REFUSED", `a slice did not move (${abort.cause}): ${abort.reason}`, {
+        outcome: "not-applied",
+      });
     if (pinned.from > span.from)
       return void run.spans.splice(0, 1, { ...rest, end: pinned.from }, { ...rest, from: pinned.from });
     run.pinned++;

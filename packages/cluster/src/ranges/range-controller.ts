@@ -184,7 +184,7 @@ export class RangeController {
     if (stillborn === null) return;
     if (stillborn.areEmpty) return client.use((quorate) => recreateGroups(quorate, view, stillborn, LIMIT));
     const message = `${nameGroups(stillborn.groups.map(({ group }) => group))} can never elect a leader, and no node has an entry. Restore a backup, or run: quorate group recreate`;
-    throw new QuorateError("NO_LEADER", "not-applied", message);
+    throw new QuorateError("NO_LEADER", message, { outcome: "not-applied" });
   }
 
   async #begin(

@@ -73,12 +73,15 @@ export class RangeReporter {
   async survey(request: SurveyRequest): Promise<readonly Segment[]> {
     const { group, machine, from, end } = request;
     const replica = this.#replicas().find((each) => each.group === group);
-    if (replica === undefined) throw new QuorateError("NO_LEADER", "not-applied", `this node lacks group ${group}`);
+    if (replica === undefined)
+      throw new QuorateError("NO_LEADER", `this node lacks group ${group}`, { outcome: "not-applied" });
     const pages = await (request.by === "load"
       ? this.#sampleUnlessHeld(replica, request)
       : this.#measurements.get([group, machine, from, end], () => this.#divide(replica, request)));
     if (pages !== null) return pages;
-    throw new QuorateError("TOO_STALE", "not-applied", `group ${group} is still being measured. Try again`);
+    throw new QuorateError("TOO_STALE", `group ${group} is still being measured. Try again`, {
+      outcome: "not-applied",
+    });
   }
 
   async #divide(replica: Replica, request: SurveyRequest): Promise<readonly Page[]> {

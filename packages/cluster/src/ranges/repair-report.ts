@@ -32,7 +32,8 @@ export async function untilRepaired(quorate: Quorate, clock: Clock, limit: Limit
   for (const index of groups.keys()) {
     const group = FIRST_KEYED_GROUP + index;
     while ((await queryGroup(quorate, group, { kind: "status" }, limit)).isClosed) {
-      if (clock.nowMs() >= endMs) throw new QuorateError("DEADLINE", "unknown", `group ${group} is not repaired yet`);
+      if (clock.nowMs() >= endMs)
+        throw new QuorateError("DEADLINE", `group ${group} is not repaired yet`, { outcome: "unknown" });
       await pause(clock, POLL_MS);
     }
   }

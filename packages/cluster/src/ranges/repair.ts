@@ -45,7 +45,8 @@ export async function repairGroups(quorate: Quorate): Promise<void> {
 
 async function readClosedGroup(quorate: Quorate, group: number): Promise<ClosedGroup> {
   const { closing, sizes } = await queryGroup(quorate, group, { kind: "status" }, LIMIT);
-  if (closing === null) throw new QuorateError("TOO_STALE", "not-applied", `another node has repaired group ${group}`);
+  if (closing === null)
+    throw new QuorateError("TOO_STALE", `another node has repaired group ${group}`, { outcome: "not-applied" });
   const { intents, outcomes, keptSlices } = await queryGroup(
     quorate,
     group,

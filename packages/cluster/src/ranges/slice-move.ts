@@ -194,7 +194,7 @@ export class SliceMove {
     }
     // A new leader exports anew, and a session may have ended meanwhile.
     if (crc32c(exported) >>> 0 !== checksum)
-      throw new QuorateError("TOO_STALE", "not-applied", "the slice has changed while it was read");
+      throw new QuorateError("TOO_STALE", "the slice has changed while it was read", { outcome: "not-applied" });
     return exported;
   }
 

@@ -26,7 +26,7 @@ export class Bugs {
     if (error instanceof QuorateError) return error;
     this.count += 1;
     this.last = `a bug in Quorate (${duty}): ${describeThrown(error)}. The node keeps running. Report the bug with the stack in the node's log`;
-    const bug = new QuorateError("ASSERTION", "unknown", this.last, { duty }, null, error);
+    const bug = new QuorateError("ASSERTION", this.last, { outcome: "unknown", detail: { duty }, cause: error });
     const nowMs = this.#clock.nowMs();
     if (nowMs - (this.#reportedMs.get(duty) ?? -Infinity) < REPORT_INTERVAL_MS) return bug;
     this.#reportedMs.set(duty, nowMs);

@@ -96,7 +96,9 @@ export async function callGroup(
   options: CallOptions,
 ): Promise<void> {
   if ((await callRanges(connection, group, command, options)).kind !== "declined") return;
-  throw new QuorateError("TOO_STALE", "not-applied", `another repair of group ${group} is under way. Try again`);
+  throw new QuorateError("TOO_STALE", `another repair of group ${group} is under way. Try again`, {
+    outcome: "not-applied",
+  });
 }
 
 /**
@@ -111,6 +113,6 @@ export async function changeRanges(
 ): Promise<number> {
   const result = await quorate.machine(catalogMachine).call(command, options);
   if (result.kind !== "ranges") throw new TypeError(`the catalog answered "${command.kind}" with "${result.kind}"`);
-  if (result.refusal !== "") throw new QuorateError("BAD_OPTION", "not-applied", result.refusal);
+  if (result.refusal !== "") throw new QuorateError("BAD_OPTION", result.refusal, { outcome: "not-applied" });
   return result.revision;
 }

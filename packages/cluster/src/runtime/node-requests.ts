@@ -13,7 +13,7 @@ export function askThrough(clock: Clock, port: () => Pick<ClientPort, "askNode">
     new Promise((resolve, reject) => {
       const cancelTimeout = clock.after(ANSWER_TIMEOUT_MS, () => {
         const message = `node ${node} did not answer within ${ANSWER_TIMEOUT_MS} ms`;
-        reject(new QuorateError("DEADLINE", "unknown", message));
+        reject(new QuorateError("DEADLINE", message, { outcome: "unknown" }));
       });
       port().askNode(node, topic, content, (error, answer) => {
         cancelTimeout();
@@ -39,7 +39,7 @@ export function answerTopics(topics: Readonly<Record<string, AnswerTopic>>, bugs
     const answer = answers.get(topic);
     if (answer === undefined) {
       const why = `this node does not answer requests about "${topic}": it may run another release`;
-      return done(new QuorateError("BAD_COMMAND", "not-applied", why), undefined as never);
+      return done(new QuorateError("BAD_COMMAND", why, { outcome: "not-applied" }), undefined as never);
     }
     const fail = (error: unknown): void => done(bugs.triage(`request "${topic}"`, error), undefined as never);
     new Promise<Uint8Array>((resolve) => resolve(answer(content, holder))).then((bytes) => done(null, bytes), fail);
@@ -51,6 +51,6 @@ export function decodeContent<T>(codec: Codec<T>, content: Uint8Array): T {
   try {
     return codec.decode(content);
   } catch (cause) {
-    throw new QuorateError("BAD_COMMAND", "not-applied", `the request is malformed: ${reasonOf(cause)}`);
+    throw new QuorateError("BAD_COMMAND", `the request is malformed: ${reasonOf(cause)}`, { outcome: "not-applied" });
   }
 }

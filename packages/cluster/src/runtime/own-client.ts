@@ -24,7 +24,7 @@ export class OwnClient {
 
   /** @param idleMs - for how long the connection waits for further work. A rare call passes 0, and leaves no session. */
   async use<T>(work: (quorate: Quorate) => Promise<T>, idleMs: number = IDLE_MS.value): Promise<T> {
-    if (this.#isClosed) throw new QuorateError("NO_REPLICA", "not-applied", "the node stops");
+    if (this.#isClosed) throw new QuorateError("NO_REPLICA", "the node stops", { outcome: "not-applied" });
     this.#cancelClose();
     this.#users++;
     try {

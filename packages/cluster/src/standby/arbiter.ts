@@ -89,7 +89,7 @@ export class Arbiter {
       seen = await this.#replace(seen, value);
       if (seen.revision < next.voidFrom && seen.value !== null && sameBytes(seen.value, value)) return next;
     }
-    throw new QuorateError("OVERLOADED", "not-applied", `other nodes keep changing the key ${this.#name}`);
+    throw new QuorateError("OVERLOADED", `other nodes keep changing the key ${this.#name}`, { outcome: "not-applied" });
   }
 
   /** Returns the lock of a site or a timeline if it is free. It only shows who is alive, so it has no delay. */
@@ -142,7 +142,7 @@ export class Arbiter {
       return arbiterRecordCodec.decode(value);
     } catch (cause) {
       const why = `its key ${this.#name} holds no record that this release can read: ${reasonOf(cause)}`;
-      throw new QuorateError("BAD_OPTION", "not-applied", why);
+      throw new QuorateError("BAD_OPTION", why, { outcome: "not-applied" });
     }
   }
 

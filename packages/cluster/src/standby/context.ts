@@ -20,7 +20,7 @@ export interface StandbyContext extends NodeContext {
 }
 
 export function refusal(why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", why);
+  return new QuorateError("BAD_OPTION", why, { outcome: "not-applied" });
 }
 
 /** The arbiter does not answer, or refuses what this node needs of it. */

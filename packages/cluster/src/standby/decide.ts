@@ -94,11 +94,9 @@ export async function failOverHere(
     if (timeline.number > decision.number && detached !== null) decision = detached.decision;
     if (context.clock.nowMs() < endMs && !context.signal.aborted) continue;
     const why = typeof final === "string" ? final : failover.problem;
-    throw new QuorateError(
-      "DEADLINE",
-      "unknown",
-      `the failover has begun, but is not open yet: ${why}. Run the command again`,
-    );
+    throw new QuorateError("DEADLINE", `the failover has begun, but is not open yet: ${why}. Run the command again`, {
+      outcome: "unknown",
+    });
   }
 }
 

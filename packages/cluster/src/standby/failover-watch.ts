@@ -155,7 +155,7 @@ export class FailoverWatch {
   #use<T>({ addresses }: Arbiter, request: Promise<T>): Promise<T> {
     return request.catch((cause: unknown) => {
       const { code, outcome, message } = unlessBug(cause);
-      throw new ArbiterError(code, outcome, `the arbiter ${addresses} does not answer: ${message}`);
+      throw new ArbiterError(code, `the arbiter ${addresses} does not answer: ${message}`, { outcome });
     });
   }
 }

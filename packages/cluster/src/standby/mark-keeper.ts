@@ -103,7 +103,7 @@ export class MarkKeeper {
     );
     this.#verifyMs = this.#context.clock.nowMs() + VERIFY_MS;
     const problem = problems.find((each) => each !== "");
-    if (problem !== undefined) throw new ArbiterError("BAD_OPTION", "not-applied", problem);
+    if (problem !== undefined) throw new ArbiterError("BAD_OPTION", problem, { outcome: "not-applied" });
   }
 
   /** Returns why the arbiter refuses the marks; empty if it does not. */

@@ -78,11 +78,9 @@ export class NodeFailover {
   async survey(): Promise<Survey> {
     const { node, clock } = this.#context;
     if (this.#failure !== null && clock.nowMs() - this.#failure.atMs < UNFIT_MS)
-      throw new QuorateError(
-        "NO_REPLICA",
-        "not-applied",
-        `node ${node} cannot take part: ${this.#failure.error.message}`,
-      );
+      throw new QuorateError("NO_REPLICA", `node ${node} cannot take part: ${this.#failure.error.message}`, {
+        outcome: "not-applied",
+      });
     const { holdings } = await this.#readHoldings();
     const { timeline, detached } = this;
     const { number, id, isOpen, takeover } = timeline;
@@ -214,7 +212,7 @@ export class NodeFailover {
     const { node, incarnation } = host.status();
     const replicas = host.timelines!.describeReplicas();
     if (typeof replicas === "string")
-      throw new QuorateError("NO_REPLICA", "not-applied", `node ${node} cannot take part: ${replicas}`);
+      throw new QuorateError("NO_REPLICA", `node ${node} cannot take part: ${replicas}`, { outcome: "not-applied" });
     const { number: base } = this.timeline.isOpen ? this.timeline : this.detached!.decision.base;
     const groups = replicas.map(({ group, chosen, undecided, tail, revision }) => {
       const isProvisional = (chosen.members.timeline ?? 0) < base;

@@ -115,7 +115,7 @@ export class NodeRejoin implements NodePart {
 
   async #admit({ setAside, ...disk }: RejoinRequest): Promise<void> {
     const main = this.#context.mainReplica();
-    if (main === null) throw new QuorateError("NOT_FORMED", "not-applied", "this node does not serve yet");
+    if (main === null) throw new QuorateError("NOT_FORMED", "this node does not serve yet", { outcome: "not-applied" });
     // Before the read, so that the change fails if an operator adds and removes the node meanwhile.
     const { members, slot } = main.state().membership;
     if ([...members.voters, ...members.nonVoters].some(({ node }) => node === disk.node)) return;

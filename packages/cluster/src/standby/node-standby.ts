@@ -166,7 +166,7 @@ export class NodeStandby implements NodePart {
 
   get #started(): Parts {
     if (this.#parts !== null) return this.#parts;
-    throw new QuorateError("NOT_FORMED", "not-applied", `node ${this.#options.node} does not serve yet`);
+    throw new QuorateError("NOT_FORMED", `node ${this.#options.node} does not serve yet`, { outcome: "not-applied" });
   }
 
   #isConcerned({ context, failover }: Parts): boolean {
@@ -256,7 +256,7 @@ export class NodeStandby implements NodePart {
   #arbiter(host: Host, addresses: string): Arbiter {
     const { node, cluster, clock, connectArbiter } = this.#options;
     if (connectArbiter === undefined) throw refusal("this program cannot connect to an arbiter");
-    if (this.#options.signal.aborted) throw new QuorateError("CLOSED", "not-applied", "the node stops");
+    if (this.#options.signal.aborted) throw new QuorateError("CLOSED", "the node stops", { outcome: "not-applied" });
     const name = `${cluster}/${host.timelines!.clusterId.toString(16)}`;
     const arbiter = this.#arbiters.get(addresses)?.arbiter ?? new Arbiter(addresses, name, connectArbiter, node, clock);
     this.#arbiters.set(addresses, { arbiter, usedMs: clock.nowMs() });

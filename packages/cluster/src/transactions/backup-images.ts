@@ -34,7 +34,7 @@ export async function freezeReplica(
   holder?: LeaseHolder,
 ): Promise<Uint8Array> {
   if (replica === undefined)
-    throw new QuorateError("NO_LEADER", "not-applied", `this node has no replica of group ${group}`);
+    throw new QuorateError("NO_LEADER", `this node has no replica of group ${group}`, { outcome: "not-applied" });
   return new Promise((resolve, reject) => {
     probeRead(replica, (probeError) => {
       if (probeError !== null) return reject(probeError);

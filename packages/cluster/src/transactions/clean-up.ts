@@ -83,7 +83,7 @@ export class CleanUp {
     this.duty.spawn(`finish ${id}`, async () => {
       if (await finish()) return this.#context.onRecovered();
       const why = `group ${this.replica.group} cannot finish attempt ${id}, because one of its groups does not answer`;
-      throw new QuorateError("NO_LEADER", "unknown", why);
+      throw new QuorateError("NO_LEADER", why, { outcome: "unknown" });
     });
   }
 }

@@ -59,11 +59,9 @@ export async function freezeGroups(
   const resume = (group: number): Promise<boolean> => send(quorate, group, { kind: "resume", id }, ttlMs);
   const resumeInTime = async (group: number): Promise<void> => {
     if (await resume(group)) return;
-    throw new QuorateError(
-      "TOO_STALE",
-      "not-applied",
-      `the pause of group ${group} ended before the states were frozen: save again`,
-    );
+    throw new QuorateError("TOO_STALE", `the pause of group ${group} ended before the states were frozen: save again`, {
+      outcome: "not-applied",
+    });
   };
   const freezeAndResume = async (group: number): Promise<FrozenGroup> => {
     const frozen = await freeze(quorate, group, ttlMs, options);
@@ -102,7 +100,12 @@ async function send(
 
 /** Returns the error with the group in its details, so that a partial backup can leave that group out. */
 export function blameGroup(error: QuorateError, group: number): QuorateError {
-  return new QuorateError(error.code, error.outcome, error.message, { ...error.detail, group }, error.request, error);
+  return new QuorateError(error.code, error.message, {
+    outcome: error.outcome,
+    detail: { ...error.detail, group },
+    request: error.request,
+    cause: error,
+  });
 }
 
 /** Asks the next node whenever one refuses or is slow. Not all at once, because each that succeeds writes a snapshot. */
@@ -139,7 +142,7 @@ function freeze(
       cancelHedge();
       if (reasons.size === known.length) {
         const message = `no node froze the state of group ${group}. ${[...reasons.values()].join("; ")}`;
-        return reject(new QuorateError("NO_REPLICA", "not-applied", message, { group }));
+        return reject(new QuorateError("NO_REPLICA", message, { outcome: "not-applied", detail: { group } }));
       }
       const endpoint = unasked.shift();
       if (endpoint === undefined) return;

@@ -191,7 +191,9 @@ export class NodeTransactions implements NodePart {
     try {
       request = decodeRequest(bytes, group);
     } catch (cause) {
-      const error = new QuorateError("BAD_COMMAND", "not-applied", `this is not a transaction: ${reasonOf(cause)}`);
+      const error = new QuorateError("BAD_COMMAND", `this is not a transaction: ${reasonOf(cause)}`, {
+        outcome: "not-applied",
+      });
       return this.#context.clock.endOfTurn(() => done(error, undefined as never));
     }
     if (request.kind === "unclaim") {

@@ -82,11 +82,16 @@ export class Turns {
   #admit(bytes: Uint8Array): TurnRequest {
     const { openBallot, leader, group } = this.#replica.state();
     if (openBallot === 0)
-      throw new QuorateError("NO_LEADER", "not-applied", `this node does not lead group ${group}`, { group, leader });
+      throw new QuorateError("NO_LEADER", `this node does not lead group ${group}`, {
+        outcome: "not-applied",
+        detail: { group, leader },
+      });
     try {
       return limitWeakClaim(turnRequests.decode(bytes), this.#clock);
     } catch (cause) {
-      throw new QuorateError("BAD_COMMAND", "not-applied", `this is not a request for a turn: ${reasonOf(cause)}`);
+      throw new QuorateError("BAD_COMMAND", `this is not a request for a turn: ${reasonOf(cause)}`, {
+        outcome: "not-applied",
+      });
     }
   }
 

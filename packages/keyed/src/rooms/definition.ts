@@ -16,7 +16,9 @@ export interface KeyedAskQuery<Query> {
 }
 
 /** What a strong read of a room throws while its leader has a timer to fire. See `ignoresTimer`. */
-export const TIMER_DUE: QuorateError = new QuorateError("OVERLOADED", "not-applied", "the timer of the room is due");
+export const TIMER_DUE: QuorateError = new QuorateError("OVERLOADED", "the timer of the room is due", {
+  outcome: "not-applied",
+});
 
 /** Like {@link KeyedAskQuery}, for `transact`. The answer also says whether the key is stored. */
 export interface KeyedPeekQuery<Query> {

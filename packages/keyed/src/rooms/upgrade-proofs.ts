@@ -99,7 +99,10 @@ export function requireUpgrades<State>(upgrader: Upgrader<State>, proofs: readon
   const words =
     `This program cannot go on: ${keys} keys of machine "${name}" are stored in a version below ${step}, and its "upgrade" does not convert them as the release of version ${step} did. ` +
     `Start the previous release again, run "quorate upgrade convert", stop that release in good order, and start this one.`;
-  throw new QuorateError("LOG_OLDER", "not-applied", words, { machine: name, version: step - 1, keys });
+  throw new QuorateError("LOG_OLDER", words, {
+    outcome: "not-applied",
+    detail: { machine: name, version: step - 1, keys },
+  });
 }
 
 /**

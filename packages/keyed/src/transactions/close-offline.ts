@@ -15,7 +15,8 @@ export function closeOffline(
     const batch = encodeBatch(composite.logTimeMs, [{ request, releasedTo: 0, machine, command }], []);
     composite.step(batch, (_request, settlement) => settlements.push(settlement));
     const { error, revision } = settlements[0]!;
-    if (error !== "") throw new QuorateError(error, "not-applied", "a group could not be closed for its repair");
+    if (error !== "")
+      throw new QuorateError(error, "a group could not be closed for its repair", { outcome: "not-applied" });
     return revision;
   };
   const open = sessionCommands.encodeOpen({ ttlMs: 1 });

@@ -86,8 +86,8 @@ export function checkKey(key: string): string {
   if (UNPAIRED_SURROGATE.test(key)) {
     throw new QuorateError(
       "BAD_OPTION",
-      "not-applied",
       `The key ${JSON.stringify(key)} has half of a surrogate pair, which UTF-8 cannot encode. Use a well-formed string.`,
+      { outcome: "not-applied" },
     );
   }
   return key;

@@ -11,7 +11,7 @@ export class KvError extends QuorateError {
 
   /** @hidden */
   constructor(refusal: RefusalCode, message: string, subject: string, size: number, limit: number) {
-    super(toCode(refusal), "not-applied", message, { refusal, subject, size, limit });
+    super(toCode(refusal), message, { outcome: "not-applied", detail: { refusal, subject, size, limit } });
     this.name = "KvError";
     this.refusal = refusal;
   }

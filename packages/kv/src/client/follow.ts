@@ -214,5 +214,7 @@ function isSameEntry(one: KvEntry, other: KvEntry): boolean {
 }
 
 function closedError(): QuorateError {
-  return new QuorateError("CLOSED", "not-applied", "The map does not follow the store any more: it was closed.");
+  return new QuorateError("CLOSED", "The map does not follow the store any more: it was closed.", {
+    outcome: "not-applied",
+  });
 }

@@ -342,9 +342,8 @@ class KvClient implements Kv {
     if (reply.revision < atRevision) {
       throw new QuorateError(
         "TOO_STALE",
-        "not-applied",
         `Cannot read at revision ${atRevision}: the replica has applied the log only up to revision ${reply.revision}. Read at that revision, or with the level "linearizable".`,
-        { atRevision, revision: reply.revision },
+        { outcome: "not-applied", detail: { atRevision, revision: reply.revision } },
       );
     }
     return [answer as AnswerOf<K>, reply];

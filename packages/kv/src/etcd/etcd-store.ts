@@ -90,7 +90,8 @@ export class EtcdStore implements EtcdView {
     if (query.kind === "leases") return { kind: "leases", revision: this.revision, ids: this.#state.listLeaseIds() };
     if (query.kind === "imports")
       return { kind: "imports", revision: this.revision, spans: this.#state.listImports(query.source) };
-    if (!onlyReads(query.operation)) throw new QuorateError("BAD_COMMAND", "not-applied", "a query cannot write");
+    if (!onlyReads(query.operation))
+      throw new QuorateError("BAD_COMMAND", "a query cannot write", { outcome: "not-applied" });
     const { countKeysMax, pageBytesMax } = this.step.limits;
     return new Evaluation(this, [], { keys: countKeysMax, bytes: pageBytesMax }).run(query.operation);
   }

@@ -376,10 +376,7 @@ function concatenate(chunks: readonly Uint8Array[], bytes: number): Uint8Array {
 function corruptImage(why: string, cause?: unknown): QuorateError {
   return new QuorateError(
     "LOG_CORRUPT",
-    "not-applied",
     `The image of the key-value store is not whole: ${why}. Install a snapshot of another replica.`,
-    {},
-    null,
-    cause,
+    { outcome: "not-applied", cause },
   );
 }

@@ -54,9 +54,8 @@ export function checkSizes({ valueBytesMax, keyBytesMax, pageBytesMax }: KvLimit
   if (bytesNeeded <= resultBytesMax) return;
   throw new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `The key-value store cannot be made: its values and pages need results of ${bytesNeeded} bytes, and the log keeps results of ${resultBytesMax}. Lower valueBytesMax or pageBytesMax, or raise resultBytesMax.`,
-    { bytesNeeded, resultBytesMax },
+    { outcome: "not-applied", detail: { bytesNeeded, resultBytesMax } },
   );
 }
 

@@ -70,6 +70,6 @@ export class Cancellation {
       return diagnosis.createError(`within ${timeoutMs} ms`, error);
     const names = joinNames(this.#acquisition);
     const message = `Acquiring ${names}: the signal fired. The request is withdrawn in the background.`;
-    return new QuorateError("ABORTED", "not-applied", message, { lock: names }, null, error);
+    return new QuorateError("ABORTED", message, { outcome: "not-applied", detail: { lock: names }, cause: error });
   }
 }

@@ -37,25 +37,18 @@ export function joinNames({ wants }: { readonly wants: readonly Want[] }): strin
 /** Creates the error for an acquire command that the state machine refused. */
 export function refusedError(reason: LockRefusal, locks: string): QuorateError {
   const [code, words] = REFUSALS[reason];
-  return new QuorateError(
-    code,
-    "not-applied",
-    `Acquiring ${locks}: ${words}`,
-    { reason, lock: locks },
-    null,
-    undefined,
-    reason === "secret-in-use" ? "key-reused" : null,
-  );
+  return new QuorateError(code, `Acquiring ${locks}: ${words}`, {
+    outcome: "not-applied",
+    detail: { reason, lock: locks },
+    reason: reason === "secret-in-use" ? "key-reused" : null,
+  });
 }
 
 export function sessionEndedError(names: string, cause?: unknown): QuorateError {
   return new QuorateError(
     "SESSION_ENDED",
-    "not-applied",
     `Acquiring ${names}: the session ended meanwhile, and with it the claim. Acquire again.`,
-    { lock: names },
-    null,
-    cause,
+    { outcome: "not-applied", detail: { lock: names }, cause },
   );
 }
 
@@ -68,14 +61,14 @@ export function takenError(locks: string, token: number): QuorateError {
 /** Creates the error for an acquisition whose client has begun to close. */
 export function closingError(locks: string): QuorateError {
   const message = `Acquiring ${locks}: the client is closed. Make a new one.`;
-  return new QuorateError("CLOSED", "not-applied", message, { lock: locks });
+  return new QuorateError("CLOSED", message, { outcome: "not-applied", detail: { lock: locks } });
 }
 
 /** Returns what a failed release throws. It goes on in the background, so it is never `not-applied`. */
 export function pendingReleaseError(locks: string, error: unknown): unknown {
   if (!(error instanceof QuorateError) || error.outcome !== "not-applied") return error;
   const message = `${error.message} (The release of ${locks} goes on in the background. Do not repeat the work under the lock.)`;
-  return new QuorateError(error.code, "unknown", message, error.detail, null, error);
+  return new QuorateError(error.code, message, { outcome: "unknown", detail: error.detail, cause: error });
 }
 
 /** Why a lock is not held. `reason` is null if its holder has released it. */
@@ -93,12 +86,8 @@ export function lossOf(reason: Reason, addition = ""): Loss {
 export function lostError(locks: string, token: number, { reason, why }: Loss, cause?: unknown): QuorateError {
   return new QuorateError(
     "LOCK_LOST",
-    "not-applied",
     `The lock ${locks} (token ${token}) is not held: ${why}. Stop what it protected, or acquire it again.`,
-    { lock: locks, token },
-    null,
-    cause,
-    reason,
+    { outcome: "not-applied", detail: { lock: locks, token }, cause, reason },
   );
 }
 
@@ -110,13 +99,9 @@ export function lostError(locks: string, token: number, { reason, why }: Loss, c
 export function inDoubtError(locks: string, token: number): QuorateError {
   return new QuorateError(
     "LOCK_LOST",
-    "not-applied",
     `The lock ${locks} (token ${token}) is in doubt: this machine was paused, or its wall clock was set ahead. The log has been asked. ` +
       `Do nothing under the lock until its state is "held" again.`,
-    { lock: locks, token },
-    null,
-    undefined,
-    "lock-not-confirmed",
+    { outcome: "not-applied", detail: { lock: locks, token }, reason: "lock-not-confirmed" },
   );
 }
 
@@ -127,8 +112,7 @@ export function inDoubtError(locks: string, token: number): QuorateError {
 export function unexpectedAnswerError(asked: string, got: string): QuorateError {
   return new QuorateError(
     "BAD_COMMAND",
-    "applied",
     `Asked the lock machine for "${asked}" and got "${got}". Bring client and nodes to the same version.`,
-    { asked, got },
+    { outcome: "applied", detail: { asked, got } },
   );
 }

@@ -88,9 +88,8 @@ export class Fence {
     if (token >= this.#highest) return;
     throw new QuorateError(
       "FENCED",
-      "not-applied",
       `A write under fencing token ${token} was refused: ${this.#highest} was seen. Somebody else holds the lock now; stop.`,
-      { token, highestToken: this.#highest },
+      { outcome: "not-applied", detail: { token, highestToken: this.#highest } },
     );
   }
 
@@ -100,7 +99,10 @@ export class Fence {
 }
 
 function badTokenError(token: number): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `A fencing token is an integer of 1 or more, not ${token}.`, {
-    token,
+  return new QuorateError("BAD_OPTION", `A fencing token is an integer of 1 or more, not ${token}.`, {
+    outcome: "not-applied",
+    detail: {
+      token,
+    },
   });
 }

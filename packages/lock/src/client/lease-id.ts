@@ -23,7 +23,7 @@ export function decodeLeaseId(id: string): LeaseKey {
   } catch (cause) {
     const message =
       "This is not the id of a lease. Pass the whole id that you got with the lock, not its fencing token or its name.";
-    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", cause });
   }
 }
 

@@ -188,5 +188,5 @@ function unsettledError(acquisition: LeaseAcquisition, error: QuorateError): Quo
     ? "Repeat the request with the same requestId."
     : "This client keeps trying to release it, and otherwise it expires. Pass a requestId to be able to repeat such a request.";
   const message = `Acquiring ${lock}: the wait ended before the cluster had answered, so the lease may exist. ${advice}`;
-  return new QuorateError(error.code, "unknown", message, { lock }, null, error);
+  return new QuorateError(error.code, message, { outcome: "unknown", detail: { lock }, cause: error });
 }

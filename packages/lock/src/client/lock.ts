@@ -328,5 +328,6 @@ export function checkName(name: string): string {
 }
 
 function requireOption(valid: boolean, words: string): void {
-  if (!valid) throw new QuorateError("BAD_OPTION", "not-applied", `The lock client refused an option: ${words}.`);
+  if (!valid)
+    throw new QuorateError("BAD_OPTION", `The lock client refused an option: ${words}.`, { outcome: "not-applied" });
 }

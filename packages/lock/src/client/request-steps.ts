@@ -120,7 +120,7 @@ async function sendAcquire(
 ): Promise<{ readonly result: LockResult; readonly logTimeMs: number; readonly isPatient: boolean }> {
   if (sessionTtlMs > SESSION_TTL_MS_MAX) {
     const message = `a lock needs a session that lives at most ${SESSION_TTL_MS_MAX} ms, but this one lives ${sessionTtlMs} ms. Connect with a lower sessionTtlMs (--ttl)`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   const wait = ifBusy === "wait";
   const command = encodeCommand({

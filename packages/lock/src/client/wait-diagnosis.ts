@@ -62,7 +62,7 @@ export class WaitDiagnosis {
     const lock = this.#request.wants.map((want) => want.lock).join(", ");
     const { reason, text, detail } = explain(finding, this.#estimateLogTimeMs());
     const message = `Acquiring ${lock}: not granted ${limit}, because ${REASONS[reason].words}. ${text}`;
-    return errorWithReason(reason, message, { lock, ...detail }, cause);
+    return errorWithReason(reason, message, { detail: { lock, ...detail }, cause });
   }
 
   /** A read reports the time of the last entry, which is old if the log is idle. */

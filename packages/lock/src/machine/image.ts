@@ -150,8 +150,8 @@ export function lockRestore<M>(make: (state: LockMachineState) => M): Restore<M>
       if (counts === null || counts[0] !== requests.length || counts[1] !== audit.length) {
         throw new QuorateError(
           "LOG_CORRUPT",
-          "not-applied",
           `Restoring the locks: ${requests.length} claims and ${audit.length} audit entries came, but not all, or not as many as the image says. Fetch it again.`,
+          { outcome: "not-applied" },
         );
       }
       return make({ requests, audit, revision });

@@ -120,9 +120,8 @@ function restoreMachine(context: MachineContext, version: number, counts?: LockC
   if (version > LOCK_VERSION || version < 1) {
     throw new QuorateError(
       "LOG_NEWER",
-      "not-applied",
       `The image of the locks has version ${version}; this program reads up to ${LOCK_VERSION}. Start a newer program on this node.`,
-      { version, known: LOCK_VERSION },
+      { outcome: "not-applied", detail: { version, known: LOCK_VERSION } },
     );
   }
   return lockRestore((state) => new LockMachine(context, state, counts));

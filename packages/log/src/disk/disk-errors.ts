@@ -7,11 +7,8 @@ import { QuorateError } from "@quorate/base";
 export function diskFailed(operation: string, path: string, position: number, cause: unknown): QuorateError {
   return new QuorateError(
     "LOG_FAILED",
-    "not-applied",
     `${operation} of ${path} at byte ${position} failed: ${reasonOf(cause)}. The file is not to be trusted again in this process; check the disk, then start the node again.`,
-    { operation, path, position },
-    null,
-    cause,
+    { outcome: "not-applied", detail: { operation, path, position }, cause },
   );
 }
 
@@ -24,17 +21,14 @@ export function diskFailed(operation: string, path: string, position: number, ca
 export function diskFull(path: string, bytes: number, cause: unknown = null): QuorateError {
   return new QuorateError(
     "DISK_FULL",
-    "not-applied",
     `No space ${bytes === 0 ? "to write to" : `for ${bytes} bytes of`} ${path}. Writes wait until there is space; free some on this disk.`,
-    { path, bytes },
-    null,
-    cause,
+    { outcome: "not-applied", detail: { path, bytes }, cause },
   );
 }
 
 export function overBudget(path: string, budgetBytes: number): QuorateError {
   const message = `${path} does not fit into the node's disk budget of ${budgetBytes} bytes. "quorate status" says how much is missing`;
-  return new QuorateError("DISK_FULL", "not-applied", message, { path, budgetBytes });
+  return new QuorateError("DISK_FULL", message, { outcome: "not-applied", detail: { path, budgetBytes } });
 }
 
 /**
@@ -44,11 +38,8 @@ export function overBudget(path: string, budgetBytes: number): QuorateError {
 export function unreadable(path: string, position: number, cause: unknown): QuorateError {
   return new QuorateError(
     "LOG_CORRUPT",
-    "not-applied",
     `${path} cannot be read at byte ${position}: ${reasonOf(cause)}. What it held is repaired from other nodes; check the disk.`,
-    { file: path, offset: position },
-    null,
-    cause,
+    { outcome: "not-applied", detail: { file: path, offset: position }, cause },
   );
 }
 
@@ -59,11 +50,8 @@ export function unreadable(path: string, position: number, cause: unknown): Quor
 export function shortage(operation: string, path: string, cause: unknown): QuorateError {
   return new QuorateError(
     "OVERLOADED",
-    "not-applied",
     `${operation} of ${path} failed: ${reasonOf(cause)}. Close connections or raise the limit of open files (ulimit -n), then try again.`,
-    { operation, path },
-    null,
-    cause,
+    { outcome: "not-applied", detail: { operation, path }, cause },
   );
 }
 
@@ -77,9 +65,8 @@ export function folderInUse(folder: string, pid: number, host: string = ""): Quo
   const holder = pid === 0 ? "another process" : `process ${pid}${host === "" ? "" : ` on ${host}`}`;
   return new QuorateError(
     "FOLDER_IN_USE",
-    "not-applied",
     `The folder ${folder} is held by ${holder}. Stop that process, or give this node a folder of its own.`,
-    { folder, pid, host },
+    { outcome: "not-applied", detail: { folder, pid, host } },
   );
 }
 
@@ -87,11 +74,8 @@ export function folderInUse(folder: string, pid: number, host: string = ""): Quo
 export function notWritable(path: string, cause: unknown): QuorateError {
   return new QuorateError(
     "NOT_WRITABLE",
-    "not-applied",
     `${path} cannot be written: ${reasonOf(cause)}. Give this user the right to write there, or choose another folder.`,
-    { path },
-    null,
-    cause,
+    { outcome: "not-applied", detail: { path }, cause },
   );
 }
 

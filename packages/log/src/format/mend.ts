@@ -230,5 +230,8 @@ function unknownRows({ files }: Mend, table: string, rows: number, holes: readon
   const keys =
     span === null ? "" : `, with keys ${span.after ? `after ${show(span.after)} ` : ""}up to ${show(span.last)}`;
   const words = `the snapshot of group ${head.group} at slot ${head.slot} lacks ${rows} of the rows of ${table}${keys}, and no other copy has them as they were then`;
-  return new QuorateError("LOG_CORRUPT", "not-applied", words, { group: head.group, slot: head.slot });
+  return new QuorateError("LOG_CORRUPT", words, {
+    outcome: "not-applied",
+    detail: { group: head.group, slot: head.slot },
+  });
 }

@@ -56,5 +56,11 @@ export function judgeFailure(node: number, group: number, thrown: unknown): Fail
 /** Names the group in an error. The cause stays the same, because logs print only its stack. */
 function withGroup(group: number, error: QuorateError): QuorateError {
   const { code, outcome, message, detail, request, cause, reason } = error;
-  return new QuorateError(code, outcome, `Group ${group}: ${message}`, { ...detail, group }, request, cause, reason);
+  return new QuorateError(code, `Group ${group}: ${message}`, {
+    outcome,
+    detail: { ...detail, group },
+    request,
+    cause,
+    reason,
+  });
 }

@@ -95,7 +95,10 @@ export class Groups {
     const { group } = options;
     if (this.#requestedGroups.has(group) || !Number.isSafeInteger(group) || group < 1) {
       const words = `group ${group} cannot be opened: it is already open, or its id is not an integer of at least 1`;
-      return callbacks.refuse(done, new QuorateError("BAD_OPTION", "not-applied", words, { group }));
+      return callbacks.refuse(
+        done,
+        new QuorateError("BAD_OPTION", words, { outcome: "not-applied", detail: { group } }),
+      );
     }
     const initialMembership = createInitialMembership(identity, options.members);
     if (initialMembership instanceof QuorateError) return callbacks.refuse(done, initialMembership);
@@ -414,7 +417,7 @@ function createInitialMembership(identity: Identity, members: Members): Membersh
     const words =
       `a group cannot start with ${nameNodes(completeMembers.voters.map(({ node }) => node))}, because the cluster was formed by ` +
       `${nameNodes(identity.members.map(({ node }) => node))}. Start with those, and change the members afterwards`;
-    return new QuorateError("BAD_OPTION", "not-applied", words, { node: missingNodes[0] ?? 0 });
+    return new QuorateError("BAD_OPTION", words, { outcome: "not-applied", detail: { node: missingNodes[0] ?? 0 } });
   }
   return { members: completeMembers, slot: 0, floor: 0 };
 }

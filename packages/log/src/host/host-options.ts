@@ -256,8 +256,11 @@ export const HOST_ARGUMENTS: argument.Signature = { options: knownFields(HOST_RU
 export function checkOptions(options: HostOptions): HostOptions {
   const { cluster, id, initialNodes, seed } = options;
   const createOptionError = (why: string): QuorateError =>
-    new QuorateError("BAD_OPTION", "not-applied", `node ${id} of cluster "${cluster}" cannot start: ${why}`, {
-      node: id,
+    new QuorateError("BAD_OPTION", `node ${id} of cluster "${cluster}" cannot start: ${why}`, {
+      outcome: "not-applied",
+      detail: {
+        node: id,
+      },
     });
   if (cluster.length < 1 || cluster.length > 64)
     throw createOptionError("the name of the cluster must have 1 to 64 characters");
@@ -286,8 +289,8 @@ export function checkBatchFits(limits: LogLimits, walLimits: WalLimits): void {
   if (batchBytes <= entryBytesMax(walLimits)) return;
   throw new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `a batch may take ${batchBytes} bytes, the log takes ${entryBytesMax(walLimits)} in one record: ` +
       `lower batchBytesMax, commandBytesMax or batchCommandsMax, or raise segmentBytes and unitBytesMax`,
+    { outcome: "not-applied" },
   );
 }

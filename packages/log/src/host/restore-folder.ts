@@ -101,8 +101,7 @@ export function restoredHead(head: SnapshotHead, members: Members, revision: num
 function createNotEmptyError(node: number, name: string): QuorateError {
   return new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `the folder of node ${node} is not empty, it holds ${name}: nothing is ever restored over a folder. Name another, or move this one aside`,
-    { node, name },
+    { outcome: "not-applied", detail: { node, name } },
   );
 }

@@ -71,7 +71,7 @@ class Inspection {
         return this.#end(null);
       }
       const message = `this is not the data folder of a node: it has neither ${IDENTITY_FILE} nor ${WAL_FOLDER}. Name the folder of one node, for example .quorate/1`;
-      this.#end(new QuorateError("BAD_OPTION", "not-applied", message));
+      this.#end(new QuorateError("BAD_OPTION", message, { outcome: "not-applied" }));
     });
   }
 

@@ -75,7 +75,7 @@ export function openSalvage(disk: Disk, done: Done<SalvagedFolder>): void {
     const { identity } = loaded;
     if (identity.state === "superseded" && identity.rejoins !== undefined) {
       const message = `node ${identity.node} was interrupted while it set its data aside. Start it once, and then use the copy in its folder ${ASIDE_FOLDER}`;
-      return fail(new QuorateError("SUPERSEDED", "not-applied", message));
+      return fail(new QuorateError("SUPERSEDED", message, { outcome: "not-applied" }));
     }
     const { cluster } = identity;
     openSnapshots({ disk: readOnlyDisk, cluster, limits: SNAPSHOT_DEFAULTS }, (snapshotsError, snapshots) => {

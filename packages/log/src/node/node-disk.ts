@@ -56,7 +56,11 @@ class NodeDisk implements Disk {
     // Windows cannot sync a folder, and the lock on the folder is a Unix socket.
     if (process.platform === "win32") {
       const message = `${this.#folder} cannot be a data folder: nodes do not run on Windows, where they could lose acknowledged writes. Run the node in WSL 2 or in a container. Clients do run on Windows`;
-      return void setImmediate(done, new QuorateError("BAD_OPTION", "not-applied", message), () => undefined);
+      return void setImmediate(
+        done,
+        new QuorateError("BAD_OPTION", message, { outcome: "not-applied" }),
+        () => undefined,
+      );
     }
     this.#makeFolder(this.#folder, (error) => {
       if (error === null) claimFolder(this.#folder, done, lost);
@@ -403,5 +407,5 @@ function isNotAFolder({ code }: NodeJS.ErrnoException): boolean {
 
 function createNotAFolderError(folder: string, cause: NodeJS.ErrnoException): QuorateError {
   const message = `${folder} cannot be the data folder: it is a file, or lies below one. Name a folder, or a path where one can be made`;
-  return new QuorateError("BAD_OPTION", "not-applied", message, { folder }, null, cause);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { folder }, cause });
 }

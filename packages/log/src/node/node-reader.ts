@@ -102,8 +102,7 @@ class ReadOnlyFile implements DiskFile {
 function createMissingFolderError(folder: string): QuorateError {
   return new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `there is no folder ${folder}: name the data folder of one node, for example .quorate/1`,
-    { folder },
+    { outcome: "not-applied", detail: { folder } },
   );
 }

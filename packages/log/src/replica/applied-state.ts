@@ -64,6 +64,6 @@ export class AppliedState {
   #unreadable(why: string): QuorateError {
     const { node } = this.#context;
     const message = `the local state cannot be read, because node ${node} ${why}`;
-    return new QuorateError("TOO_STALE", "not-applied", message, { node });
+    return new QuorateError("TOO_STALE", message, { outcome: "not-applied", detail: { node } });
   }
 }

@@ -190,7 +190,10 @@ export class GroupReplica implements Replica {
     const pending = number === 0 ? undefined : requests.find({ session, number });
     if (pending === undefined || !batcher.gate.drop(pending)) return;
     counters.add("commands-dropped");
-    requests.refuse(pending, new QuorateError("OVERLOADED", "unknown", "its caller has given up", {}, pending.request));
+    requests.refuse(
+      pending,
+      new QuorateError("OVERLOADED", "its caller has given up", { outcome: "unknown", request: pending.request }),
+    );
   }
 
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void {
@@ -248,7 +251,8 @@ export class GroupReplica implements Replica {
     else
       callbacks.refuse(
         done,
-        this.#refusal ?? new QuorateError("TOO_STALE", "not-applied", `group ${group} is busy with another snapshot`),
+        this.#refusal ??
+          new QuorateError("TOO_STALE", `group ${group} is busy with another snapshot`, { outcome: "not-applied" }),
       );
     wake();
   }
@@ -566,7 +570,7 @@ export class GroupReplica implements Replica {
     batcher.removeWaiting();
     requests.refuseAll(({ isProposed, request }) => {
       const outcome = isProposed ? "unknown" : "not-applied";
-      return new QuorateError(reason.code, outcome, reason.message, reason.detail, request, reason);
+      return new QuorateError(reason.code, reason.message, { outcome, detail: reason.detail, request, cause: reason });
     });
     reads.refuseAll(reason);
     snapshotRequests.refuseAll(reason);

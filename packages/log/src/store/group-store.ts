@@ -408,5 +408,7 @@ function captureImage(composite: Composite): Frozen {
 }
 
 function stateReplaced(group: number): QuorateError {
-  return new QuorateError("TOO_STALE", "not-applied", `the state of group ${group} was repaired during its checkpoint`);
+  return new QuorateError("TOO_STALE", `the state of group ${group} was repaired during its checkpoint`, {
+    outcome: "not-applied",
+  });
 }

@@ -105,7 +105,7 @@ export function writeSnapshotFile<T>(
 
 export function reserveNeeded(path: string): QuorateError {
   const message = `${path} would leave too little disk space for later checkpoints. "quorate status" says how much is missing`;
-  return new QuorateError("DISK_FULL", "not-applied", message, { file: path });
+  return new QuorateError("DISK_FULL", message, { outcome: "not-applied", detail: { file: path } });
 }
 
 /** Calls `check` before each step. An image runs code of the application, so whatever it throws only fails the write. */

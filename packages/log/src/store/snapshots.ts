@@ -292,7 +292,9 @@ export class Snapshots {
       // A pin keeps a file on the disk, but damage may have taken it out of use during the write.
       if (previous !== null && this.#find(group, previous.head.slot) !== previous) {
         this.#damaged.add(path);
-        return end(new QuorateError("TOO_STALE", "not-applied", `${path} builds on a file that is damaged`));
+        return end(
+          new QuorateError("TOO_STALE", `${path} builds on a file that is damaged`, { outcome: "not-applied" }),
+        );
       }
       // The same state has another length if a peer has cut it into other chunks.
       if (existing !== undefined && existing.bytes !== snapshot.bytes) this.#replace(existing, snapshot.files[0]!);
@@ -699,7 +701,9 @@ function selectMerged(
 }
 
 function sameSlot(group: number, slot: number): QuorateError {
-  return new QuorateError("TOO_STALE", "not-applied", `group ${group} is getting another snapshot of slot ${slot}`);
+  return new QuorateError("TOO_STALE", `group ${group} is getting another snapshot of slot ${slot}`, {
+    outcome: "not-applied",
+  });
 }
 
 function misnamedSnapshot(path: string, head: SnapshotHead): QuorateError {

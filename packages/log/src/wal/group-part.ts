@@ -189,9 +189,11 @@ export class GroupPart implements GroupLog, CommitListener {
     if (bytes.length <= this.#shared.payloadBytesMax) return;
     throw new QuorateError(
       "TOO_LARGE",
-      "not-applied",
       `The entry of slot ${slot} in group ${this.group} has ${bytes.length} bytes; a segment takes ${this.#shared.payloadBytesMax}. Use larger segments, or smaller batches.`,
-      { group: this.group, slot, bytes: bytes.length, bytesMax: this.#shared.payloadBytesMax },
+      {
+        outcome: "not-applied",
+        detail: { group: this.group, slot, bytes: bytes.length, bytesMax: this.#shared.payloadBytesMax },
+      },
     );
   }
 

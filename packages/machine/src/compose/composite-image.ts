@@ -421,9 +421,8 @@ function readFormat(bytes: Uint8Array): unknown {
   if (typeof format === "number" && format > FORMAT_WITH_KEYS) {
     throw new QuorateError(
       "LOG_NEWER",
-      "not-applied",
       `Restoring an image: it is of format ${format}, this node knows formats up to ${FORMAT_WITH_KEYS}. Start the newer program.`,
-      { format, formatMax: FORMAT_WITH_KEYS },
+      { outcome: "not-applied", detail: { format, formatMax: FORMAT_WITH_KEYS } },
     );
   }
   return format;
@@ -456,5 +455,5 @@ function requireSameLimits(logLimits: readonly number[], programLimits: SessionL
   const words =
     `This program was started with ${changedLimits.map(({ now }) => now).join(", ")}, but its log has ${limitsInLog}. ` +
     `The session limits of a log cannot change. Nothing is lost: start with ${limitsInLog}.`;
-  throw new QuorateError("BAD_OPTION", "not-applied", words);
+  throw new QuorateError("BAD_OPTION", words, { outcome: "not-applied" });
 }

@@ -67,5 +67,5 @@ function checkMembers(definition: MachineDefinition<Shape>): void {
 }
 
 function badDefinition(what: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `Composing machines: ${what}.`);
+  return new QuorateError("BAD_OPTION", `Composing machines: ${what}.`, { outcome: "not-applied" });
 }

@@ -29,7 +29,7 @@ export function readReducerInImage(
   const place = outlineRecords(records).places.get(machine);
   if (place === undefined) {
     const message = `the backup has no machine "${machine}", or it is keyed. For rooms, restore the backup, and use: quorate room export`;
-    throw new QuorateError("UNKNOWN_MACHINE", "not-applied", message, { machine });
+    throw new QuorateError("UNKNOWN_MACHINE", message, { outcome: "not-applied", detail: { machine } });
   }
   const head = records[0]!;
   const saved = concatenate(records.slice(place.from, place.end));
@@ -39,7 +39,7 @@ export function readReducerInImage(
     return { version, revision: positionInHeadRecord(head).revision, state: decodeReducerImage(image).state };
   } catch (cause) {
     const message = `the state of machine "${machine}" in the backup is not that of a reducer. Only a machine from fromReducer that is not keyed can be exported`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { machine }, null, cause);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine }, cause });
   }
 }
 
@@ -51,7 +51,7 @@ function upgradeImage(head: Uint8Array, image: Uint8Array, definition: ExtendedD
   const { versionMin = version } = definition;
   if (savedVersion < versionMin || savedVersion > version) {
     const message = `the backup has version ${savedVersion} of machine "${machine}", but its definition supports only ${versionMin} to ${version}. Check its "versionMin" and "version"`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { machine });
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
   }
   const machines = new ActiveMachines([definition], new SessionTable(SESSION_LIMITS));
   const position = { ...positionInHeadRecord(head), auditedChanges: 0, commandRevision: 0 };
@@ -64,7 +64,11 @@ function upgradeImage(head: Uint8Array, image: Uint8Array, definition: ExtendedD
   } catch (error) {
     if (!(error instanceof CallFailure)) throw error;
     const message = `the upgrade of machine "${machine}" to version ${machines.get(machine).version} threw, and would halt the cluster: ${describeThrown(error.cause)}`;
-    throw new QuorateError("UPGRADE_FAILED", "not-applied", message, { machine }, null, error.cause);
+    throw new QuorateError("UPGRADE_FAILED", message, {
+      outcome: "not-applied",
+      detail: { machine },
+      cause: error.cause,
+    });
   } finally {
     step.calls.end();
   }

@@ -389,18 +389,15 @@ function writeVarint(out: Uint8Array, position: number, value: number): number {
 function corrupt(what: string, cause?: unknown): QuorateError {
   return new QuorateError(
     "LOG_CORRUPT",
-    "not-applied",
     `Reading a batch: ${what}. The entry is damaged, or a newer program wrote it: repair the slot from a peer.`,
-    {},
-    null,
-    cause,
+    { outcome: "not-applied", cause },
   );
 }
 
 function unencodable(what: string): QuorateError {
   return new QuorateError(
     "BAD_COMMAND",
-    "not-applied",
     `Encoding a batch: ${what}. Refuse the request before it is put into a batch.`,
+    { outcome: "not-applied" },
   );
 }

@@ -49,7 +49,7 @@ export function endingWithCluster(options: WatchCallOptions): InternalWatchOptio
 /** @param what - the subject of the message. */
 export function clusterReplacedError(what: string): QuorateError {
   const message = `${what} has ended, because the cluster was replaced. Read the state again.`;
-  return new QuorateError("COMPACTED", "not-applied", message, { subject: "cluster" });
+  return new QuorateError("COMPACTED", message, { outcome: "not-applied", detail: { subject: "cluster" } });
 }
 
 export function isClusterReplaced(error: unknown): boolean {

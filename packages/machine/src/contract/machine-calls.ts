@@ -81,11 +81,8 @@ export class CallFailure extends QuorateError {
     const { machine, key, request } = call;
     super(
       isReplicaFailure(cause) ? "OUT_OF_RESOURCES" : "UPGRADE_FAILED",
-      "unknown",
       `${describeCall(call)} failed${where}: ${describeThrown(cause)}`,
-      { machine, ...(key === "" ? {} : { key }), ...request },
-      request,
-      cause,
+      { outcome: "unknown", detail: { machine, ...(key === "" ? {} : { key }), ...request }, request, cause },
     );
     this.call = { ...call };
     this.ranTo = call.index;

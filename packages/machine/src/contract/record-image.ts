@@ -192,5 +192,5 @@ export function readWholeImage(image: Image): Uint8Array {
 
 /** Returns the error for an incomplete or damaged image. */
 export function corruptImage(what: string, cause?: unknown): QuorateError {
-  return new QuorateError("LOG_CORRUPT", "not-applied", `Restoring an image: ${what}`, {}, null, cause);
+  return new QuorateError("LOG_CORRUPT", `Restoring an image: ${what}`, { outcome: "not-applied", cause });
 }

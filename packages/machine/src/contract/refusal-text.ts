@@ -8,14 +8,11 @@
  */
 import {
   bundledCbor,
-  type Detail,
   encodeCbor,
-  type Outcome,
   QuorateError,
-  type Reason,
+  type QuorateErrorOptions,
   type Refusal,
   REFUSAL_OF_DETAIL,
-  type RequestId,
 } from "@quorate/base";
 import { clipReason, findCodeAndData, findRefusal, REASON_LENGTH_MAX, reasonInMessage } from "./refuse.ts";
 
@@ -79,25 +76,10 @@ export function refusalTextOfError({ detail, message, refused }: QuorateError): 
  *
  * @param subject - what was refused, as the start of a sentence.
  */
-export function refusedError(
-  text: string,
-  subject: string,
-  outcome: Outcome,
-  detail: Detail,
-  request: RequestId | null = null,
-  reason: Reason | null = null,
-): QuorateError {
+export function refusedError(text: string, subject: string, options: QuorateErrorOptions): QuorateError {
   const [words, refusal] = splitRefusal(text);
   const start = words === "" ? "" : /[.!?]$/u.test(words) ? `${words} ` : `${words}. `;
-  const fullDetail = { ...detail, reason: words };
+  const fullDetail = { ...options.detail, reason: words };
   if (refusal !== null) Object.defineProperty(fullDetail, REFUSAL_OF_DETAIL, { value: refusal });
-  return new QuorateError(
-    "REFUSED",
-    outcome,
-    `${start}${subject} was refused.`,
-    fullDetail,
-    request,
-    undefined,
-    reason,
-  );
+  return new QuorateError("REFUSED", `${start}${subject} was refused.`, { ...options, detail: fullDetail });
 }

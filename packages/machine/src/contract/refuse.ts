@@ -100,7 +100,7 @@ export function findUnreadiness(thrown: unknown): string | null {
 /** Returns the error of a read that has ended with `notReady(lack)`. Deployed bundles report a lack only in words. */
 export function notReadyError(lack: string, detail: Detail = {}): QuorateError {
   const reason = readStoredReason("NOT_ACTIVE", lack);
-  return new QuorateError("NOT_ACTIVE", "not-applied", lack, detail, null, undefined, reason);
+  return new QuorateError("NOT_ACTIVE", lack, { outcome: "not-applied", detail, reason });
 }
 
 /** What a command throws if the leader has made it for another state. The log stores no result for it (deploy rule 14). */

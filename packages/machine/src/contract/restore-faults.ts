@@ -31,10 +31,10 @@ function explainThrown(machine: string, thrown: unknown): QuorateError {
   // The file of a machine may import another copy of this package.
   if (thrown instanceof Error && thrown.name === "QuorateError") {
     const { code, outcome, message, detail } = thrown as QuorateError;
-    if (REFUSALS.has(code)) return new QuorateError(code, outcome, message, detail, null, thrown);
+    if (REFUSALS.has(code)) return new QuorateError(code, message, { outcome, detail, cause: thrown });
   }
   const words =
     `Machine "${machine}" threw while it restored its state: ${describeThrown(thrown)}. ` +
     `The checksums hold, so keep the data folder. Correct the machine, and start the node again.`;
-  return new QuorateError("MACHINE_FAULT", "not-applied", words, { machine }, null, thrown);
+  return new QuorateError("MACHINE_FAULT", words, { outcome: "not-applied", detail: { machine }, cause: thrown });
 }

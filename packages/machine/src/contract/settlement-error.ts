@@ -36,15 +36,12 @@ function createError(request: RequestId, settlement: Settlement, explain: typeof
   const what = new TextDecoder().decode(bytes);
   const advice = reason === undefined ? `${what === "" ? meaning : `${what}.`} To do: ${action}` : `${what}: ${reason}`;
   const words = error === "REFUSED" ? describeRefusal(what + (reason ?? "")) : advice;
-  return new QuorateError(
-    error,
-    outcomeOf(request, settlement),
-    describeSettlement(request, words),
-    { session: request.session, number: request.number, revision },
+  return new QuorateError(error, describeSettlement(request, words), {
+    outcome: outcomeOf(request, settlement),
+    detail: { session: request.session, number: request.number, revision },
     request,
-    undefined,
-    readStoredReason(error, what),
-  );
+    reason: readStoredReason(error, what),
+  });
 }
 
 function outcomeOf(request: RequestId, { error, revision }: Settlement): Outcome {

@@ -65,7 +65,7 @@ export function versionError(
   const neededWords = `the log needs version ${version} of machine "${machine}"`;
   if (supported === undefined) {
     const words = `This program cannot go on: ${neededWords}, and this program has no machine of that name. Start a release that has it, with --machine, --actors or --allow-deploy (in createNode: machines, actors, allowDeploy); a machine never leaves a log.`;
-    return new QuorateError("UNKNOWN_MACHINE", "not-applied", words, { machine, version });
+    return new QuorateError("UNKNOWN_MACHINE", words, { outcome: "not-applied", detail: { machine, version } });
   }
   const { versionMin, versionMax } = supported;
   if (version >= versionMin && version <= versionMax) return null;
@@ -74,10 +74,10 @@ export function versionError(
   const detail = { machine, version, versionMin, versionMax };
   if (version > versionMax) {
     const words = `This program cannot go on: ${neededWords}, and this program supports only ${supportedWords}. Start the release whose "${machine}" has version ${version}, or a later one.`;
-    return new QuorateError("LOG_NEWER", "not-applied", words, detail);
+    return new QuorateError("LOG_NEWER", words, { outcome: "not-applied", detail });
   }
   const words =
     `This program cannot go on: ${neededWords}, and this program supports only ${supportedWords}. Keep the behaviour of version ${version} and set "versionMin: ${version}". Or start the last release that supports ` +
     `version ${version}, wait until "quorate upgrade status" shows version ${versionMin} in force, stop that release in good order, and start this one again.`;
-  return new QuorateError("LOG_OLDER", "not-applied", words, detail);
+  return new QuorateError("LOG_OLDER", words, { outcome: "not-applied", detail });
 }

@@ -141,5 +141,5 @@ function checkSessionEndedSince({
 }
 
 function badField(name: string, what: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `Defining machine "${name}": ${what}.`);
+  return new QuorateError("BAD_OPTION", `Defining machine "${name}": ${what}.`, { outcome: "not-applied" });
 }

@@ -79,7 +79,9 @@ function joinQueries(given: GivenReducer): Pick<GivenReducer, "query"> & ChecksQ
         return handler(state, (query as Pair)[1], room);
       } catch (error) {
         const refusal = refusalTextOf(error);
-        throw refusal === null ? error : new QuorateError("REFUSED", "not-applied", describeRefusal(refusal));
+        throw refusal === null
+          ? error
+          : new QuorateError("REFUSED", describeRefusal(refusal), { outcome: "not-applied" });
       }
     },
     checkQuery(query) {

@@ -7,7 +7,9 @@ export type Row = readonly [key: string, value: Uint8Array];
 export type RowOrTombstone = readonly [key: string, value: Uint8Array | null];
 
 /** Thrown by `RowFiles` for a block that is on its way into memory, or damaged. No machine may turn it into a result. */
-export const ROWS_MISSING: QuorateError = new QuorateError("OVERLOADED", "not-applied", INNER_WORDS["rows-missing"]);
+export const ROWS_MISSING: QuorateError = new QuorateError("OVERLOADED", INNER_WORDS["rows-missing"], {
+  outcome: "not-applied",
+});
 
 /** A step has needed a row that cannot be read. The state is torn, and the calls from `callIndex` on have no result. */
 export class UnreadableRows extends QuorateError {
@@ -15,7 +17,7 @@ export class UnreadableRows extends QuorateError {
 
   constructor(failure: QuorateError, callIndex: number) {
     const code = failure.code === "OVERLOADED" ? failure.code : "LOG_CORRUPT";
-    super(code, "unknown", failure.message, failure.detail, null, failure);
+    super(code, failure.message, { outcome: "unknown", detail: failure.detail, cause: failure });
     this.callIndex = callIndex;
   }
 }

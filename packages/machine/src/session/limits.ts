@@ -95,5 +95,5 @@ export function sessionLimits(changed: Partial<SessionLimits>): SessionLimits {
 }
 
 function badLimit(what: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `Limits of sessions: ${what}.`);
+  return new QuorateError("BAD_OPTION", `Limits of sessions: ${what}.`, { outcome: "not-applied" });
 }

@@ -14,7 +14,7 @@ export function listenError(address: ListenAddress, cause: NodeJS.ErrnoException
   const code = cause.code === "EADDRINUSE" || cause.code === "EACCES" ? "PORT_IN_USE" : "BAD_OPTION";
   const why = cause.code === "EADDRINUSE" ? "another process listens there" : cause.message;
   const message = `could not listen at ${host}:${port}: ${why}. ${advise(address, cause.code)}`;
-  return new QuorateError(code, "not-applied", message, { host, port }, null, cause);
+  return new QuorateError(code, message, { outcome: "not-applied", detail: { host, port }, cause });
 }
 
 function advise({ host, port, option }: ListenAddress, code: string | undefined): string {

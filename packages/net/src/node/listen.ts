@@ -90,7 +90,7 @@ export function listen(options: ListenOptions, done: Done<Listener>): void {
   const { host, port, insecure = false, tls, clients, hasDescriptors = (): boolean => true } = options;
   if (tls === undefined && !insecure && !isLoopback(host)) {
     const message = `refused to listen at ${host}: without TLS everybody who reaches that address can read and change everything. Set \`tls\`, listen at 127.0.0.1, or set \`insecure: true\``;
-    const error = new QuorateError("BAD_OPTION", "not-applied", message, { host, port });
+    const error = new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { host, port } });
     return void setImmediate(() => done(error, null as never));
   }
   const limits = { ...NET_LIMITS, ...options.limits };

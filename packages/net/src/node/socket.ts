@@ -64,7 +64,7 @@ export function nodeSocket(options: NodeSocketOptions): OpenSocket {
   const { tls, certificateProves, lookup = DEFAULT_LOOKUP } = options;
   if (tls !== null && IGNORES_CERTIFICATES) {
     const message = `TLS cannot be used: Bun ${process.versions["bun"]} does not check certificates fully. Use Bun 1.5 or later`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   return (requestedUrl, events) => {
     const url = tls === null ? requestedUrl : requestedUrl.replace(/^ws:/, "wss:");

@@ -63,7 +63,8 @@ export class AbsentReplica implements ServedReplica {
     const hint = leader === 0 ? "no leader is known here; ask another node" : `ask node ${leader}`;
     const message = `node ${node} has no replica of group ${group}: ${hint}`;
     const reason = leader === 0 ? whyStopped?.(group) : null;
-    const error = reason ?? new QuorateError("NO_LEADER", "not-applied", message, { group, leader });
+    const error =
+      reason ?? new QuorateError("NO_LEADER", message, { outcome: "not-applied", detail: { group, leader } });
     clock.endOfTurn(() => done(error, undefined as never));
   }
 }

@@ -385,7 +385,9 @@ export class ClientConnection {
   #createOverloadError(what: "requests" | "watches"): QuorateError {
     const { counters, self } = this.#port;
     counters.add(what === "watches" ? "refused-watches" : "refused-in-flight");
-    return new QuorateError("OVERLOADED", "not-applied", `too many ${what} on one connection to node ${self.node}`);
+    return new QuorateError("OVERLOADED", `too many ${what} on one connection to node ${self.node}`, {
+      outcome: "not-applied",
+    });
   }
 
   /**
@@ -435,7 +437,7 @@ export class ClientConnection {
     const { id, slot, position, minRevision } = frame;
     if (this.#isSendingSnapshot) {
       const message = `node ${this.#port.self.node} gives a client one part of a snapshot at a time: ask when the last has come`;
-      return this.#refuse(frame, new QuorateError("OVERLOADED", "not-applied", message));
+      return this.#refuse(frame, new QuorateError("OVERLOADED", message, { outcome: "not-applied" }));
     }
     this.#isSendingSnapshot = true;
     this.#inFlight.set(id, 0);
@@ -479,7 +481,7 @@ export class ClientConnection {
 
 function notServedError({ group }: RequestFrame, node: number): QuorateError {
   const message = `node ${node} does not serve group ${group} yet: its cluster is not formed, or it is still starting`;
-  return new QuorateError("NOT_FORMED", "not-applied", message);
+  return new QuorateError("NOT_FORMED", message, { outcome: "not-applied" });
 }
 
 function toEndpoints(endpoints: readonly (readonly [node: number, endpoint: string])[]): readonly NodeEndpoint[] {

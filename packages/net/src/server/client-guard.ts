@@ -256,7 +256,7 @@ class ClientGuard {
       this.#delayedBytes += countCallBytes(frame);
     } else {
       const message = "too many requests wait for their session";
-      this.#fences.noteRefusal(frame, new QuorateError("OVERLOADED", "not-applied", message));
+      this.#fences.noteRefusal(frame, new QuorateError("OVERLOADED", message, { outcome: "not-applied" }));
       this.#refuse({ id: frame.id, code: "OVERLOADED", message });
     }
     return false;

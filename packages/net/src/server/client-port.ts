@@ -210,7 +210,9 @@ class WebSocketClientPort implements ClientPort {
     const { node: self, clock } = this.#options;
     if (node === self) return clock.endOfTurn(() => this.#context.answerNodeRequest(topic, content, done));
     if (this.#router !== null) return this.#router.askNode(node, topic, content, done);
-    const error = new QuorateError("NO_REPLICA", "not-applied", `node ${self} has no links to other nodes`);
+    const error = new QuorateError("NO_REPLICA", `node ${self} has no links to other nodes`, {
+      outcome: "not-applied",
+    });
     clock.endOfTurn(() => done(error, undefined as never));
   }
 
@@ -340,10 +342,10 @@ function flattenStatus(node: number, replica: ServedReplica | null): StatusField
 
 function refuseChange(_change: MemberChange, done: Done): void {
   const message = "this node does not let clients change the members of its cluster";
-  done(new QuorateError("DENIED", "not-applied", message), undefined);
+  done(new QuorateError("DENIED", message, { outcome: "not-applied" }), undefined);
 }
 
 function refuseNodeRequest(topic: string, _content: Uint8Array, done: Done<Uint8Array>): void {
   const message = `this node does not answer requests about "${topic}"`;
-  done(new QuorateError("BAD_COMMAND", "not-applied", message), undefined as never);
+  done(new QuorateError("BAD_COMMAND", message, { outcome: "not-applied" }), undefined as never);
 }

@@ -39,14 +39,10 @@ export class RefusalFences {
       return null;
     }
     const { code, message } = fence.cause;
-    return new QuorateError(
-      code,
-      "not-applied",
-      `an earlier call must be sent again first: ${message}`,
-      {},
-      null,
-      fence.cause,
-    );
+    return new QuorateError(code, `an earlier call must be sent again first: ${message}`, {
+      outcome: "not-applied",
+      cause: fence.cause,
+    });
   }
 
   /** Must be called for each refusal that the client is sent, including those of `check`. */

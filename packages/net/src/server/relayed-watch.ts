@@ -89,7 +89,7 @@ export class RelayedWatch implements ResponseHandler, ServedWatcher, BufferingWa
 
   /** Events that were not pulled are dropped: the client asks for them when it starts again. */
   #fail(code: Code, why: string, reason: Reason | null = null): void {
-    this.#endError = new QuorateError(code, "not-applied", why, {}, null, undefined, reason);
+    this.#endError = new QuorateError(code, why, { outcome: "not-applied", reason });
     this.#dropEvents();
     this.#onEnd(this);
   }

@@ -126,5 +126,5 @@ function nodeRequestError(
   reason: Reason | null = null,
 ): QuorateError {
   const message = `node ${node} did not answer a request about "${topic}": ${why}`;
-  return new QuorateError(code, outcome, message, { node }, null, undefined, reason);
+  return new QuorateError(code, message, { outcome, detail: { node }, reason });
 }

@@ -48,7 +48,10 @@ function checkLarge(frame: FrameWithPayload, bytes: Uint8Array): QuorateError | 
   const bytesMax = CLIENT_LIMITS.requestBytesMax;
   if (bytes.length > bytesMax && (frame.kind === "read" || frame.kind === "watch")) {
     const message = `${what} has ${bytes.length} bytes, and the limit is ${bytesMax}. Split it.`;
-    return new QuorateError("TOO_LARGE", "not-applied", message, { bytes: bytes.length, bytesMax });
+    return new QuorateError("TOO_LARGE", message, {
+      outcome: "not-applied",
+      detail: { bytes: bytes.length, bytesMax },
+    });
   }
   let values = countValues(bytes);
   // Finding what it carries decodes the request.

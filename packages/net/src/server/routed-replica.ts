@@ -207,7 +207,7 @@ export class RoutedReplica implements ServedReplica {
     const { node } = this.#context;
     const leader = this.#otherLeader;
     const message = `node ${node} cannot pass a request on to the leader of group ${this.#route.group}: ${why}`;
-    const error = new QuorateError(code, "not-applied", message, { leader });
+    const error = new QuorateError(code, message, { outcome: "not-applied", detail: { leader } });
     // At once, or a smaller call from the same message could overtake this one (see `RefusalFences`).
     done(error, undefined as never);
   }
@@ -252,7 +252,7 @@ class ForwardedRequest implements ResponseHandler, PendingForward {
   lost(why: string): void {
     const outcome = this.#request === null ? "not-applied" : "unknown";
     const message = `node ${this.#node} has passed the request on to the leader, and then got no answer: ${why}`;
-    this.#done(new QuorateError("NO_LEADER", outcome, message, { leader: 0 }), undefined as never);
+    this.#done(new QuorateError("NO_LEADER", message, { outcome, detail: { leader: 0 } }), undefined as never);
   }
 }
 
@@ -268,5 +268,5 @@ function decodeError(
 ): QuorateError {
   // A newer release may send a code that this program does not know. Pass it on unchanged.
   const detail = settled ? { leader, revision: 0 } : { leader };
-  return new QuorateError(code as Code, outcome, message, detail, settled ? request : null, undefined, reason);
+  return new QuorateError(code as Code, message, { outcome, detail, request: settled ? request : null, reason });
 }

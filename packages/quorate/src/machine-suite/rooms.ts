@@ -25,7 +25,7 @@ export function withKeys<Options extends Generators>(definition: MachineDefiniti
   if (!isKeyed || (mayAddKeys && addsKeys(command))) return options;
   if (options.watch !== undefined) {
     const message = "machineSuite: the suite watches the rooms of a keyed machine by itself. Remove the option watch.";
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   const key = (random: () => number): string => keys[Math.floor(random() * keys.length)]!;
   return {

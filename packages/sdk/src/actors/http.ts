@@ -41,7 +41,7 @@ export function refuseClearText(url: string): void {
   const { protocol, hostname } = new URL(url);
   if (protocol === "https:" || isLoopbackHost(hostname.replace(/^\[|\]$/g, ""))) return;
   const message = `serveActors: ${hostname} can be reached from other machines, and without TLS everybody there could read and forge calls. ${USE_TLS}.`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 /** A server may listen on more addresses than its URL names. */
@@ -92,7 +92,8 @@ async function readBody(request: HttpRequest): Promise<Uint8Array> {
 
 export function sendByFetch(headers: Readonly<Record<string, string>>): Send {
   return async (url, body, signal) => {
-    if (URL_RULE(url) !== "") throw new QuorateError("NO_WORKER", "not-applied", "that is no HTTP address");
+    if (URL_RULE(url) !== "")
+      throw new QuorateError("NO_WORKER", "that is no HTTP address", { outcome: "not-applied" });
     let response: Response;
     try {
       // A redirect could lead the message and the headers to a server that is not announced.
@@ -101,7 +102,7 @@ export function sendByFetch(headers: Readonly<Record<string, string>>): Send {
     } catch (error) {
       const { cause = error } = error as { readonly cause?: unknown };
       const outcome = NOT_CONNECTED.has((cause as { readonly code?: unknown }).code) ? "not-applied" : "unknown";
-      throw new QuorateError("NO_WORKER", outcome, reasonOf(cause), {}, null, error);
+      throw new QuorateError("NO_WORKER", reasonOf(cause), { outcome, cause: error });
     }
     if (response.status === 200) return new Uint8Array(await response.arrayBuffer());
     throw statusError(response.status, (await response.text()).slice(0, 200).trim());
@@ -110,9 +111,11 @@ export function sendByFetch(headers: Readonly<Record<string, string>>): Send {
 
 function statusError(status: number, text: string): QuorateError {
   const message = `HTTP status ${status}${text === "" ? "" : `: ${text}`}`;
-  if (status === 401 || status === 403) return new QuorateError("DENIED", "not-applied", message);
-  if (status === 413) return new QuorateError("TOO_LARGE", "not-applied", message);
-  if (status === 400 || status === 415) return new QuorateError("BAD_COMMAND", "not-applied", message);
+  if (status === 401 || status === 403) return new QuorateError("DENIED", message, { outcome: "not-applied" });
+  if (status === 413) return new QuorateError("TOO_LARGE", message, { outcome: "not-applied" });
+  if (status === 400 || status === 415) return new QuorateError("BAD_COMMAND", message, { outcome: "not-applied" });
   // A proxy may have passed the request on before it gave up.
-  return new QuorateError("NO_WORKER", status === 404 || status === 429 ? "not-applied" : "unknown", message);
+  return new QuorateError("NO_WORKER", message, {
+    outcome: status === 404 || status === 429 ? "not-applied" : "unknown",
+  });
 }

@@ -134,7 +134,11 @@ async function requireMachine({ client }: Quorate): Promise<void> {
   } catch (cause) {
     if (!(cause instanceof QuorateError) || cause.code !== "UNKNOWN_MACHINE") throw cause;
     const message = "serveActors: the cluster does not store actors. Start all its nodes with --actors.";
-    throw new QuorateError("UNKNOWN_MACHINE", "not-applied", message, { machine: ACTORS_MACHINE }, null, cause);
+    throw new QuorateError("UNKNOWN_MACHINE", message, {
+      outcome: "not-applied",
+      detail: { machine: ACTORS_MACHINE },
+      cause,
+    });
   }
 }
 
@@ -164,12 +168,14 @@ async function announceAll(
 
 function decodeRequest(bytes: Uint8Array): CallRequest {
   if (bytes.length > REQUEST_BYTES_MAX)
-    throw new QuorateError("TOO_LARGE", "not-applied", `A request may have at most ${REQUEST_BYTES_MAX} bytes.`);
+    throw new QuorateError("TOO_LARGE", `A request may have at most ${REQUEST_BYTES_MAX} bytes.`, {
+      outcome: "not-applied",
+    });
   try {
     return requestCodec.decode(bytes);
   } catch (cause) {
     const message = `This is no call of an actor: ${reasonOf(cause)}. Send it by q.actor(…).at(key).call(message).`;
-    throw new QuorateError("BAD_COMMAND", "not-applied", message, {}, null, cause);
+    throw new QuorateError("BAD_COMMAND", message, { outcome: "not-applied", cause });
   }
 }
 
@@ -178,7 +184,7 @@ function guarded(onError: (error: QuorateError) => unknown): (error: unknown) =>
   const toError = (cause: unknown): QuorateError =>
     cause instanceof QuorateError
       ? cause
-      : new QuorateError("ACTOR_FAILED", "unknown", `A worker failed: ${reasonOf(cause)}`, {}, null, cause);
+      : new QuorateError("ACTOR_FAILED", `A worker failed: ${reasonOf(cause)}`, { outcome: "unknown", cause });
   return (error) =>
     void (async () => await onError(toError(error)))().catch((thrown: unknown) => warn(toError(thrown)));
 }

@@ -46,7 +46,7 @@ export async function runOnce<T>(
   if (found >= 0) {
     const first = await places[found]!.get(requestKeyOf(key));
     if (first !== null && !sameBytes(first.value, requestDigest))
-      throw refusedError(OTHER_REQUEST, "The transaction", "not-applied", {}, null, "key-reused");
+      throw refusedError(OTHER_REQUEST, "The transaction", { outcome: "not-applied", reason: "key-reused" });
     return decodeCbor(new Uint8Array(entries[found]!.value)) as T;
   }
   const result = await run();

@@ -144,7 +144,8 @@ class CompletingRunner<Data> implements JobRunner<Data> {
     const once = async (tx: Transaction): Promise<void> => {
       const ending = (await tx.in(this.#endings).get(key))?.text;
       if (ending === COMPLETED) return;
-      if (ending === FAILED) throw new QuorateError("REFUSED", "not-applied", "The job has failed for good meanwhile.");
+      if (ending === FAILED)
+        throw new QuorateError("REFUSED", "The job has failed for good meanwhile.", { outcome: "not-applied" });
       await run(tx);
       tx.in(this.#endings).put(key, COMPLETED);
     };

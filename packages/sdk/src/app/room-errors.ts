@@ -16,7 +16,12 @@ export function nameTarget(key: string): string {
 /** @param key - the room of the call; null for a transaction. */
 export function explainRoomError(error: unknown, key: string | null): never {
   if (!(error instanceof QuorateError) || error.reason !== "no-application") throw inUsersWords(error, key);
-  throw new QuorateError(error.code, error.outcome, NO_APPLICATION, error.detail, error.request, error);
+  throw new QuorateError(error.code, NO_APPLICATION, {
+    outcome: error.outcome,
+    detail: error.detail,
+    request: error.request,
+    cause: error,
+  });
 }
 
 /** For lists and watches. */
@@ -37,7 +42,7 @@ export function inUsersWords(error: unknown, key: string | null): unknown {
   const rest = replaceInternalNames(error.message.slice(own.length), key);
   const message = reason === "no-application" ? NO_APPLICATION : own + rest;
   if (message === error.message) return error;
-  return new QuorateError(code, outcome, message, detail, request, cause, reason);
+  return new QuorateError(code, message, { outcome, detail, request, cause, reason });
 }
 
 function replaceInternalNames(message: string, key: string | null): string {

@@ -164,7 +164,7 @@ function roomHandle(
 
 function unusableKeyError(room: string, method: string): QuorateError {
   const message = `"${method}" of ${nameRoom(room)}: idempotencyKey must be ${USABLE_KEY}. For a call without a key, pass undefined. Nothing was sent.`;
-  return new QuorateError("BAD_OPTION", "not-applied", message, { argument: "options" });
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { argument: "options" } });
 }
 
 /** A group whose log has an old version does not understand a call with a key. */
@@ -174,7 +174,12 @@ function explainOldGroup(error: unknown, room: string): unknown {
   const message =
     `A call to ${nameRoom(room)} with an idempotencyKey needs a version that is not in force yet. ` +
     "Complete the upgrade (see: quorate upgrade status), or call the room within q.transact(run, { idempotencyKey, request }).";
-  return new QuorateError("NOT_ACTIVE", "not-applied", message, error.detail, error.request, error);
+  return new QuorateError("NOT_ACTIVE", message, {
+    outcome: "not-applied",
+    detail: error.detail,
+    request: error.request,
+    cause: error,
+  });
 }
 
 export function deferredRoom(
@@ -203,5 +208,5 @@ export function deferredRoom(
 
 function valueOf(key: string, answer: AppAnswer): unknown {
   if ("value" in answer) return answer.value;
-  throw refusedError(answer.refusal, `The query of ${nameRoom(key)}`, "not-applied", {});
+  throw refusedError(answer.refusal, `The query of ${nameRoom(key)}`, { outcome: "not-applied" });
 }

@@ -75,7 +75,7 @@ export function checkGuard(batch: readonly NewEntry[], latch: number): Answers |
 export function checkEnd({ name }: StoredLog, expected: Place, end: Place): Answers | null {
   if (end.index === expected.index && (expected.revision ?? end.revision) === end.revision) return null;
   const message = `The log ${JSON.stringify(name)} ends at ${positionOfPlace(end)}, and not at the expectedEnd ${positionOfPlace(expected)}, so nothing was appended. Read the new entries, and try again.`;
-  return new Map([[0, new QuorateError("REFUSED", "not-applied", message, { last: end.index })]]);
+  return new Map([[0, new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { last: end.index } })]]);
 }
 
 /** Writes the whole batch, and returns the index of its last entry. Or writes nothing, and returns why. */
@@ -116,7 +116,10 @@ async function findRepeated(
     if (receipt === null) return;
     const { index, isSame } = readReceipt(receipt.value, entry);
     const message = `Entry ${index} of the log ${JSON.stringify(name)} has this idempotencyKey, but another value, so nothing was appended. Repeat the same value, or use a new key.`;
-    answers.set(offset, isSame ? index : new QuorateError("REFUSED", "not-applied", message, { index }));
+    answers.set(
+      offset,
+      isSame ? index : new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { index } }),
+    );
   };
   await Promise.all(batch.map(lookUp));
   return answers;

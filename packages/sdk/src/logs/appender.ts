@@ -156,7 +156,7 @@ export class Appender implements KnownEnd {
     }
     const stage = isSent ? "had no answer yet" : "waited for its turn";
     const message = `An append to the log ${JSON.stringify(this.#log.name)} ended while it ${stage}: ${why}.`;
-    append.reject(new QuorateError(code, isSent ? "unknown" : "not-applied", message, {}, request));
+    append.reject(new QuorateError(code, message, { outcome: isSent ? "unknown" : "not-applied", request }));
   }
 
   async #sendAll(): Promise<void> {
@@ -182,7 +182,12 @@ export class Appender implements KnownEnd {
         for (const append of doubt.open) append.reject(error);
         return;
       }
-      const unknown = new QuorateError(error.code, "unknown", error.message, error.detail, doubt.request, error);
+      const unknown = new QuorateError(error.code, error.message, {
+        outcome: "unknown",
+        detail: error.detail,
+        request: doubt.request,
+        cause: error,
+      });
       this.#rejectAll(doubt, unknown, withOutcome(error, "not-applied"));
     }
   }
@@ -199,7 +204,8 @@ export class Appender implements KnownEnd {
     if (settled.outcome === "not-applied") this.#putBack([...open]);
     if (settled.outcome !== "forgotten") return;
     const message = `An append to the log ${JSON.stringify(this.#log.name)} had no answer, and its session has ended. Repeat it only if it has an idempotencyKey.`;
-    for (const append of open) append.reject(new QuorateError("SESSION_ENDED", "unknown", message, {}, request));
+    for (const append of open)
+      append.reject(new QuorateError("SESSION_ENDED", message, { outcome: "unknown", request }));
   }
 
   #readEnd({ plannedEnd }: Batch, reply: Reply): number {

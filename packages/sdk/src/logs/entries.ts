@@ -99,20 +99,16 @@ export function encodeLogValue(value: unknown, tag: string = ""): Uint8Array {
   } catch (cause) {
     if (cause instanceof SizeExceeded) {
       const message = `An entry of a log may have ${VALUE_BYTES_MAX} bytes, and this one has more. Split it.`;
-      throw new QuorateError("TOO_LARGE", "not-applied", message, { bytesMax: VALUE_BYTES_MAX });
+      throw new QuorateError("TOO_LARGE", message, { outcome: "not-applied", detail: { bytesMax: VALUE_BYTES_MAX } });
     }
-    throw new QuorateError(
-      "BAD_COMMAND",
-      "not-applied",
-      `The value cannot be stored in a log: ${reasonOf(cause)}`,
-      {},
-      null,
+    throw new QuorateError("BAD_COMMAND", `The value cannot be stored in a log: ${reasonOf(cause)}`, {
+      outcome: "not-applied",
       cause,
-    );
+    });
   }
 }
 
 function foreignKey(key: string, cause?: unknown): QuorateError {
   const message = `The key ${JSON.stringify(key)} is not an entry of a log. Another program, or a newer release, has written it to the keyspace of the log.`;
-  return new QuorateError("LOG_CHANGED", "not-applied", message, { key }, null, cause);
+  return new QuorateError("LOG_CHANGED", message, { outcome: "not-applied", detail: { key }, cause });
 }

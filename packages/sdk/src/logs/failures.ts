@@ -38,5 +38,5 @@ export function persistUntil(clock: Clock, signal: AbortSignal): Persist {
 
 /** For the error of one request, if the whole call has another outcome. */
 export function withOutcome(error: QuorateError, outcome: Outcome): QuorateError {
-  return new QuorateError(error.code, outcome, error.message, error.detail, null, error.cause ?? error);
+  return new QuorateError(error.code, error.message, { outcome, detail: error.detail, cause: error.cause ?? error });
 }

@@ -63,6 +63,8 @@ export async function readLatch(log: StoredLog, options: CallOptions): Promise<n
 }
 
 export function trip(guard: LatchGuard): QuorateError {
-  guard.refusal ??= new QuorateError("REFUSED", "not-applied", "Another writer has claimed the lock of the log.");
+  guard.refusal ??= new QuorateError("REFUSED", "Another writer has claimed the lock of the log.", {
+    outcome: "not-applied",
+  });
   return guard.refusal;
 }

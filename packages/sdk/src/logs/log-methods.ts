@@ -149,7 +149,9 @@ function createLog<Value>(log: StoredLog, appender: () => Appender, checkTrim: C
     [PARTICIPANT]: {
       connection: log.connection.router.connection,
       plan() {
-        throw new QuorateError("BAD_OPTION", "not-applied", "atomic cannot append to a log. Use transact.");
+        throw new QuorateError("BAD_OPTION", "atomic cannot append to a log. Use transact.", {
+          outcome: "not-applied",
+        });
       },
       // The participant belongs to this connection, so the scope is from its `transact`.
       view: (scope) => viewLog(log, appender, scope as RunScope),

@@ -68,7 +68,7 @@ export function lineageAt(origin: Origin | null, index: number): Lineage | null 
 
 export function otherLogError(log: StoredLog, position: string, advice: string): QuorateError {
   const message = `The position ${position} belongs to another log or cluster than this log ${JSON.stringify(log.name)}. Check the name and the endpoints. ${advice}`;
-  return new QuorateError("LOG_CHANGED", "not-applied", message.trimEnd(), { cause: "other-log" });
+  return new QuorateError("LOG_CHANGED", message.trimEnd(), { outcome: "not-applied", detail: { cause: "other-log" } });
 }
 
 /** Finds the origin for the readers of a log, and caches it. */

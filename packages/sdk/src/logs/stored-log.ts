@@ -103,7 +103,7 @@ export class StoredLog {
     if (found === null || (found.tag === seen.tag && sameBytes(found.bytes, seen.bytes))) return;
     const [{ index: first }, { index: last }] = [await this.#findOutermost(false, options), await this.end(options)];
     const message = `The log ${JSON.stringify(this.name)} has lost the entry ${positionOfPlace(seen)}, because another cluster has replaced its own. It has the entries ${first} to ${last}.`;
-    throw new QuorateError("LOG_CHANGED", "not-applied", message, { first, last });
+    throw new QuorateError("LOG_CHANGED", message, { outcome: "not-applied", detail: { first, last } });
   }
 
   /** Returns `place` with its revision; null if the log does not have that entry. */
@@ -127,9 +127,12 @@ export class StoredLog {
     const { index: first } = await this.#findOutermost(false, options);
     const range = last.index === 0 ? "It is empty" : `It has the entries ${first} to ${Math.max(first, last.index)}`;
     const fail = (code: Code, what: string): QuorateError =>
-      new QuorateError(code, "not-applied", `The log ${JSON.stringify(this.name)} ${what}. ${range}.`, {
-        first,
-        last: last.index,
+      new QuorateError(code, `The log ${JSON.stringify(this.name)} ${what}. ${range}.`, {
+        outcome: "not-applied",
+        detail: {
+          first,
+          last: last.index,
+        },
       });
     if (place.index > last.index && place.revision === null)
       return fail("BAD_OPTION", `has no entry ${place.index} yet`);

@@ -111,7 +111,7 @@ export class MachineReader {
       bytes += piece.bytes.length;
       if (bytes > bytesMax) {
         const message = `the state of machine "${machine}" has more than ${bytesMax} bytes. Ask it a query, or use: quorate machine export`;
-        throw new QuorateError("TOO_LARGE", "not-applied", message, { machine });
+        throw new QuorateError("TOO_LARGE", message, { outcome: "not-applied", detail: { machine } });
       }
       restore.push(piece.bytes);
       ({ cursor } = piece);
@@ -128,9 +128,11 @@ export class MachineReader {
     } catch (cause) {
       if (!hasCode(cause, "TOO_LARGE")) throw cause;
       const message = `the state of machine "${machine}" is too large for a watch, so reading it needs a certificate or a token with --admin`;
-      throw new QuorateError("DENIED", "not-applied", message, { machine }, null, cause);
+      throw new QuorateError("DENIED", message, { outcome: "not-applied", detail: { machine }, cause });
     }
-    throw new QuorateError("CLOSED", "not-applied", `the watch of machine "${machine}" ended before its first state`);
+    throw new QuorateError("CLOSED", `the watch of machine "${machine}" ended before its first state`, {
+      outcome: "not-applied",
+    });
   }
 
   async #createRequest(machine: string): Promise<MachineRequest> {
@@ -164,5 +166,5 @@ export class MachineReader {
 
 export function unknownMachine(machine: string): QuorateError {
   const message = `there is no machine "${machine}". See: quorate machine list`;
-  return new QuorateError("UNKNOWN_MACHINE", "not-applied", message, { machine });
+  return new QuorateError("UNKNOWN_MACHINE", message, { outcome: "not-applied", detail: { machine } });
 }

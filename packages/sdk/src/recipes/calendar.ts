@@ -26,7 +26,7 @@ export function parseCalendar({ cron, timeZone }: Calendar, caller: string = "on
   } catch (cause) {
     const what = `${JSON.stringify(cron)} in time zone ${JSON.stringify(timeZone)}`;
     const message = `${caller}: the calendar ${what} is invalid: ${(cause as Error).message}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", cause });
   }
 }
 

@@ -173,7 +173,7 @@ class KeptAnnouncement implements Announcement {
 }
 
 function closedError(key: string): QuorateError {
-  return new QuorateError("CLOSED", "not-applied", `${key} is no longer announced: it was closed.`);
+  return new QuorateError("CLOSED", `${key} is no longer announced: it was closed.`, { outcome: "not-applied" });
 }
 
 /**

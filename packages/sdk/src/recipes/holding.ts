@@ -224,5 +224,5 @@ const WHY_STOP = {
 function mustStopError({ names, token }: HeldLock, reason: keyof typeof WHY_STOP): QuorateError {
   const lock = names.join(", ");
   const message = `The work under ${lock} must stop: ${WHY_STOP[reason]}, so another client may get the lock soon.`;
-  return new QuorateError("LOCK_LOST", "not-applied", message, { lock, token }, null, undefined, reason);
+  return new QuorateError("LOCK_LOST", message, { outcome: "not-applied", detail: { lock, token }, reason });
 }

@@ -108,11 +108,14 @@ class KvJobQueue<T> implements JobQueue<T> {
   async add(data: T, options: AddJobOptions = {}): Promise<number> {
     const { delayMs = 0, dueDateMs, key, operations = [] } = options;
     const change = findJobChange(data);
-    if (change !== "") throw new QuorateError("BAD_OPTION", "not-applied", `queue "${this.#name}": ${change}.`);
+    if (change !== "")
+      throw new QuorateError("BAD_OPTION", `queue "${this.#name}": ${change}.`, { outcome: "not-applied" });
     // The caller may change the data while this call waits.
     const json = JSON.stringify(data);
     if (delayMs > 0 && dueDateMs !== undefined)
-      throw new QuorateError("BAD_OPTION", "not-applied", "jobQueue.add: pass delayMs or dueDateMs, not both.");
+      throw new QuorateError("BAD_OPTION", "jobQueue.add: pass delayMs or dueDateMs, not both.", {
+        outcome: "not-applied",
+      });
     const remaining = this.#shareTimeLimit(options);
     const id = await this.#takeNumber(remaining());
     const delayOperations =
@@ -153,7 +156,11 @@ class KvJobQueue<T> implements JobQueue<T> {
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       const { code, message, detail } = error;
-      throw new QuorateError(code, "not-applied", `the job was not added: ${message}`, detail, null, error);
+      throw new QuorateError(code, `the job was not added: ${message}`, {
+        outcome: "not-applied",
+        detail,
+        cause: error,
+      });
     }
   }
 

@@ -73,7 +73,7 @@ function isClaim(change: KvChange): boolean {
 class StoppedError extends QuorateError {
   constructor(id: number) {
     const message = `the worker was stopped before the cluster had answered about job ${id}, which may run again`;
-    super("ABORTED", "unknown", message, { job: id });
+    super("ABORTED", message, { outcome: "unknown", detail: { job: id } });
   }
 }
 
@@ -534,5 +534,5 @@ function toError(thrown: unknown): Error {
 
 function tooLateError(id: number): QuorateError {
   const message = `job ${id} took too long, or its worker lost the cluster: another worker may take it. Choose a longer visibilityTimeoutMs if that happens often`;
-  return new QuorateError("DEADLINE", "not-applied", message, { job: id });
+  return new QuorateError("DEADLINE", message, { outcome: "not-applied", detail: { job: id } });
 }

@@ -57,7 +57,7 @@ export async function liveConfig<T>(
     } catch (cause) {
       const why = cause instanceof Error ? cause.message : String(cause);
       const message = `the configuration in the key ${key} is invalid: ${why}`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message, { key }, null, cause);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { key }, cause });
     }
   };
   let current = undefined as T;

@@ -104,5 +104,5 @@ export async function tryOncePer(
 
 function notRecordedError(name: string, token: number): QuorateError {
   const message = `The job ${name} has run, but it lost its lock meanwhile, so the run does not count: another machine may have run it too, or will run it again.`;
-  return new QuorateError("LOCK_LOST", "applied", message, { lock: name, token });
+  return new QuorateError("LOCK_LOST", message, { outcome: "applied", detail: { lock: name, token } });
 }

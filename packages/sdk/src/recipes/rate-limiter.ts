@@ -84,14 +84,10 @@ class KvRateLimiter implements RateLimiter {
     argument.checkArguments("rateLimiter.acquire", ACQUIRE_ARGUMENTS, arguments);
     const { signal = new AbortController().signal } = options;
     const aborted = (): QuorateError =>
-      new QuorateError(
-        "ABORTED",
-        "not-applied",
-        "the signal aborted before the action was granted",
-        {},
-        null,
-        signal.reason,
-      );
+      new QuorateError("ABORTED", "the signal aborted before the action was granted", {
+        outcome: "not-applied",
+        cause: signal.reason,
+      });
     if (signal.aborted) throw aborted();
     let stopListening = (): void => undefined;
     try {

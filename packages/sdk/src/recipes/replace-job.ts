@@ -53,7 +53,7 @@ function takeTurn<T>(quorate: Quorate, key: string, limits: CallOptions, call: (
   const earlier = calls.get(key);
   const { timeoutMs = 0, signal } = limits;
   const errorOf = (code: "DEADLINE" | "ABORTED", why: string): Error =>
-    new QuorateError(code, "not-applied", `Waiting for an earlier call with the same job key: ${why}.`);
+    new QuorateError(code, `Waiting for an earlier call with the same job key: ${why}.`, { outcome: "not-applied" });
   const result =
     earlier === undefined ? call() : limitWait(toolsOf(quorate).clock, timeoutMs, signal, earlier, errorOf).then(call);
   // A call that gives up early must not let the next one overtake those before it.

@@ -109,7 +109,7 @@ async function runIfDue(
       throw errorAfterWorkBegan(error);
     });
     const message = `The schedule "${name}" was stopped before the cluster had confirmed its run, which may be repeated.`;
-    throw new QuorateError("ABORTED", "applied", message);
+    throw new QuorateError("ABORTED", message, { outcome: "applied" });
   });
   return hasRun === null;
 }

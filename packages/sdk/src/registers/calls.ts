@@ -92,7 +92,7 @@ export class QuorumRegisters implements RingRegisters {
     const bytes = typeof value === "string" ? encoder.encode(value) : new Uint8Array(value);
     if (bytes.length <= VALUE_BYTES_MAX) return this.#write(key, bytes, options);
     const message = `The value of ${JSON.stringify(key)} has ${bytes.length} bytes, but a register holds at most ${VALUE_BYTES_MAX}. Split it.`;
-    throw new QuorateError("TOO_LARGE", "not-applied", message, { key });
+    throw new QuorateError("TOO_LARGE", message, { outcome: "not-applied", detail: { key } });
   }
 
   delete(key: string, options: RegisterCallOptions = {}): Promise<{ version: string }> {
@@ -208,7 +208,7 @@ export class QuorumRegisters implements RingRegisters {
     const began = leaseClock.read();
     const what = (): string => `The ${verb} of ${JSON.stringify(key)} in the registers "${this.#name}"`;
     const endError = (code: "DEADLINE" | "ABORTED", why: string): QuorateError =>
-      new QuorateError(code, call.outcome, `${what()} ended: ${why}.`, { key });
+      new QuorateError(code, `${what()} ended: ${why}.`, { outcome: call.outcome, detail: { key } });
     const call: Call = {
       key,
       quorums: options,

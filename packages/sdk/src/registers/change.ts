@@ -268,7 +268,7 @@ class Change {
 
   #checkSizes(ring: Ring, next: Ring): void {
     const refusal = (why: string): QuorateError =>
-      new QuorateError("BAD_OPTION", "not-applied", `The stores of the registers cannot change: ${why}.`);
+      new QuorateError("BAD_OPTION", `The stores of the registers cannot change: ${why}.`, { outcome: "not-applied" });
     const overlap = (each: Ring): boolean => this.#quorum("w", each) + this.#quorum("r", each) > each.n;
     if (next.names.length < next.n)
       throw refusal(`${next.names.length} stores would remain, but N is ${next.n}. Add a store, or lower n`);

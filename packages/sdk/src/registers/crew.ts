@@ -141,7 +141,9 @@ export class Crew {
 
   #requireNotAborted(): void {
     if (this.#options.signal?.aborted === true)
-      throw new QuorateError("ABORTED", "unknown", `${this.#subject} was cancelled by its signal. Run it again.`);
+      throw new QuorateError("ABORTED", `${this.#subject} was cancelled by its signal. Run it again.`, {
+        outcome: "unknown",
+      });
   }
 
   async #try(store: Store, work: () => unknown): Promise<void> {
@@ -156,5 +158,5 @@ export class Crew {
 
 function lostAgainError(): QuorateError {
   const message = "it was wiped or restored during the repair or change. Run repair() again.";
-  return new QuorateError("NO_QUORUM", "not-applied", message);
+  return new QuorateError("NO_QUORUM", message, { outcome: "not-applied" });
 }

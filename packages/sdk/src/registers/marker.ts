@@ -76,5 +76,7 @@ function decodeVersion1(text: string): Marker | null {
 
 function decodeVersion2(text: string): Marker {
   if (text.startsWith(VERSION_2)) return JSON.parse(text.slice(markerBoundOf(0).length)) as Marker;
-  throw new QuorateError("BAD_OPTION", "not-applied", "a later release has written its marker. Upgrade this client.");
+  throw new QuorateError("BAD_OPTION", "a later release has written its marker. Upgrade this client.", {
+    outcome: "not-applied",
+  });
 }

@@ -58,11 +58,9 @@ export function majorityOf(count: number): number {
 
 export function requireAtMostN(quorum: keyof Quorums, size: number, n: number): void {
   if (size > n)
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      `${quorum} is ${size}, but each register is in only ${n} stores. Lower it.`,
-    );
+    throw new QuorateError("BAD_OPTION", `${quorum} is ${size}, but each register is in only ${n} stores. Lower it.`, {
+      outcome: "not-applied",
+    });
 }
 
 /** Returns null unless `stated` differs from the N of one of the rings. */
@@ -70,21 +68,19 @@ export function otherNError(stated: number | undefined, rings: readonly Ring[], 
   const other = rings.find(({ n }) => stated !== undefined && n !== stated);
   if (other === undefined) return null;
   const message = `n is ${stated}, but each register is in ${other.n} stores. Leave n out and size w and r for that number, or finish changeStores({ n: ${stated} }) of ringRegisters first.`;
-  return new QuorateError("BAD_OPTION", outcome, message);
+  return new QuorateError("BAD_OPTION", message, { outcome });
 }
 
 export function notGivenError(): QuorateError {
-  return new QuorateError(
-    "NO_QUORUM",
-    "not-applied",
-    "it is in the ring, but was not given. Add it to the stores of this client.",
-  );
+  return new QuorateError("NO_QUORUM", "it is in the ring, but was not given. Add it to the stores of this client.", {
+    outcome: "not-applied",
+  });
 }
 
 export function foreignError(): QuorateError {
   const message =
     "it has other registers of this name than another store. Check the addresses, or use an empty cluster.";
-  return new QuorateError("BAD_OPTION", "not-applied", message);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 export function wrongCountError(count: number, given: number): QuorateError {
@@ -92,20 +88,18 @@ export function wrongCountError(count: number, given: number): QuorateError {
     count === 0
       ? "it is in a ring, or is joining one. Give all stores by name (ringRegisters, --store NAME=ADDRESS)."
       : `it is one of ${count} stores, but ${given} were given. Only changeStores() of ringRegisters changes their number.`;
-  return new QuorateError("BAD_OPTION", "not-applied", message);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 export function unmarkedError(): QuorateError {
   const message = "it is new, or may have lost writes. It counts again after repair().";
-  return new QuorateError("NO_QUORUM", "not-applied", message);
+  return new QuorateError("NO_QUORUM", message, { outcome: "not-applied" });
 }
 
 export function givenTwiceError(): QuorateError {
-  return new QuorateError(
-    "BAD_OPTION",
-    "not-applied",
-    "it is the same cluster as another store. Give each store once.",
-  );
+  return new QuorateError("BAD_OPTION", "it is the same cluster as another store. Give each store once.", {
+    outcome: "not-applied",
+  });
 }
 
 /** Returns one error for the failures of several stores. */
@@ -115,10 +109,7 @@ export function storesError(what: string, outcome: Outcome, failures: Failures):
   const reasons = sorted.map(([name, error]) => `Store ${name}: ${reasonOf(error)}`);
   return new QuorateError(
     code !== undefined && code !== null && others.length === 0 && OWN_CODES.has(code) ? code : "NO_QUORUM",
-    outcome,
     [what, ...reasons].join(" "),
-    { stores: sorted.map(([name]) => name).join(",") },
-    null,
-    sorted[0]?.[1],
+    { outcome, detail: { stores: sorted.map(([name]) => name).join(",") }, cause: sorted[0]?.[1] },
   );
 }

@@ -44,7 +44,7 @@ export class NewerLayout extends QuorateError {
   readonly layout: Layout;
 
   constructor(layout: Layout) {
-    super("NO_QUORUM", "not-applied", "the stores were changed meanwhile. Try again.");
+    super("NO_QUORUM", "the stores were changed meanwhile. Try again.", { outcome: "not-applied" });
     this.layout = layout;
   }
 }
@@ -201,7 +201,7 @@ export class Store {
     if (this.#count !== null && count !== undefined && count !== this.#count) throw wrongCountError(count, this.#count);
     if (marker?.name !== undefined && marker.name !== this.name) {
       const message = `the ring knows this cluster as "${marker.name}". Give it under that name, and only once.`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
     }
     return [{ marker, layout, markerEntry, revision }, results[0]!];
   }
@@ -218,7 +218,7 @@ function requireLayout({ layout, marker }: Marked, own: Layout, name: string): v
   const id = idIn(own.admitted);
   if (id === undefined || id === marker.id || id === idIn(layout?.admitted)) return;
   const message = "another cluster was added under this name. Correct its address, or wipe it and run repair().";
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 function rangeOf(result: OperationResult): Extract<OperationResult, { readonly kind: "range" }> {
@@ -230,5 +230,5 @@ function recordOf({ key, value }: KvEntry): RegisterRecord {
   const record = decodeRecord(value);
   if (record !== null) return record;
   const message = `the key ${JSON.stringify(key)} was not written as a register. Save its value if you need it. Then delete it, and run repair().`;
-  throw new QuorateError("BAD_COMMAND", "not-applied", message);
+  throw new QuorateError("BAD_COMMAND", message, { outcome: "not-applied" });
 }

@@ -52,7 +52,7 @@ export async function seedStore<Command, Result>(
   } catch (error) {
     const outcome = seed.mayBePublished ? "unknown" : "not-applied";
     if (error instanceof QuorateError) throw withOutcome(error, outcome);
-    throw new QuorateError("MACHINE_FAULT", outcome, `seed has failed: ${reasonOf(error)}`, {}, null, error);
+    throw new QuorateError("MACHINE_FAULT", `seed has failed: ${reasonOf(error)}`, { outcome, cause: error });
   }
 }
 
@@ -120,11 +120,13 @@ class Seed<Command, Result> {
   #refuseEmpty(): QuorateError {
     for (const suspicion of this.#store.versions?.takeSuspicions() ?? [])
       if (suspicion.kind === "changed")
-        return new QuorateError("BAD_OPTION", "not-applied", `seed: ${suspicion.reason}`);
+        return new QuorateError("BAD_OPTION", `seed: ${suspicion.reason}`, { outcome: "not-applied" });
     const why = this.#replaces
       ? "and would erase the data of all replicas. Check its path."
       : "so all replicas would begin without data. Check its path. To begin without data, leave out seed.";
-    return new QuorateError("BAD_OPTION", "not-applied", `seed: the store for ${this.#keys.title} is empty, ${why}`);
+    return new QuorateError("BAD_OPTION", `seed: the store for ${this.#keys.title} is empty, ${why}`, {
+      outcome: "not-applied",
+    });
   }
 
   async #isSeedForgotten(): Promise<boolean> {
@@ -177,7 +179,7 @@ class Seed<Command, Result> {
     const doubt = await store.rehearse(entry, outcome);
     if (doubt === null) return outcome === null ? null : { kind: "succeed" };
     const message = `seed: entry ${entry.index} may have another result in this process: ${doubt.reason}. Seed from a store that has that entry, or in a process with ${engineOf(entry)!}.`;
-    throw new QuorateError("REFUSED", "not-applied", message, { index: entry.index });
+    throw new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { index: entry.index } });
   }
 
   /** A repeated append may leave several markers. The first one counts, because the replicas wait there. */
@@ -189,11 +191,9 @@ class Seed<Command, Result> {
       const marker = entries.find((entry) => isMarker(entry) && readMarker(entry)?.seed === writer);
       if (marker !== undefined) return marker;
     }
-    throw new QuorateError(
-      "LOG_CHANGED",
-      "not-applied",
-      `The log of ${this.#keys.title} has lost the marker of this seed.`,
-    );
+    throw new QuorateError("LOG_CHANGED", `The log of ${this.#keys.title} has lost the marker of this seed.`, {
+      outcome: "not-applied",
+    });
   }
 
   /** Without `replace`, throws if the replicas have a state at the entry `index`. */
@@ -207,6 +207,6 @@ class Seed<Command, Result> {
       if ((isUsed = !entries.every(isMarker))) break;
     if (!isUsed) return;
     const message = `seed: the log already has commands or a seed for ${title}, and this store is not their result. To join the replicas, leave out seed, and replicate an empty store. That also rebuilds a file that was lost or has changed. To let this store take the place of all that, pass replace: true.`;
-    throw new QuorateError("REFUSED", "not-applied", message);
+    throw new QuorateError("REFUSED", message, { outcome: "not-applied" });
   }
 }

@@ -393,7 +393,7 @@ export class StoreFeeder<Command, Result> {
         ? `no snapshot of it is whole. Repeat the seed with replace: true. Or, while a replica with the data runs: ${this.#keys.command("snapshot")}`
         : 'this store has no "load".';
       const message = `The replicas of ${this.#keys.title} were seeded at entry ${indexOf(findSeed(this.#lineage.manifest))}, but ${why}`;
-      throw new QuorateError("HALTED", "not-applied", message, { index: this.place.index });
+      throw new QuorateError("HALTED", message, { outcome: "not-applied", detail: { index: this.place.index } });
     }
     this.state.enter("following");
     if (isLoaded) this.loadedTo = this.#store.place.index;

@@ -102,11 +102,13 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
     async seed(name, store, options = {}) {
       argument.checkArguments("seed", { name: LOG_NAME_RULE, ...SEED_ARGUMENTS }, arguments);
       if (options.laterWrites !== undefined && options.replace !== true)
-        throw new QuorateError("BAD_OPTION", "not-applied", "seed: the option laterWrites needs replace: true.");
+        throw new QuorateError("BAD_OPTION", "seed: the option laterWrites needs replace: true.", {
+          outcome: "not-applied",
+        });
       if (options.replace === true && isGivenAsUndefined(options, "name")) {
         const message =
           "seed: the option name is undefined. To replace the store that has no name, leave the option out.";
-        throw new QuorateError("BAD_OPTION", "not-applied", message);
+        throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
       }
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
       guarded.versions?.requireData?.();
@@ -123,5 +125,5 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
 }
 
 function badStore(why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `replicate: ${why}`);
+  return new QuorateError("BAD_OPTION", `replicate: ${why}`, { outcome: "not-applied" });
 }

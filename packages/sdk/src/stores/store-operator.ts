@@ -97,7 +97,7 @@ export class StoreOperator {
       await this.#requireWriter("unknown");
     }
     const message = `no replica of ${keys.title} has saved a snapshot yet. They go on trying for ten minutes. See their warnings, and: ${keys.ofLog.command("status")}`;
-    throw new QuorateError("DEADLINE", "unknown", message);
+    throw new QuorateError("DEADLINE", message, { outcome: "unknown" });
   }
 
   /**
@@ -183,7 +183,7 @@ export class StoreOperator {
     const reports = [...(await listReports(this.#keys)).values()];
     if (reports.some(({ hasSnapshots, state }) => hasSnapshots && (state === "following" || state === "loading")))
       return;
-    throw new QuorateError("REFUSED", outcome, `no replica of ${this.#keys.title} runs that can save a snapshot`);
+    throw new QuorateError("REFUSED", `no replica of ${this.#keys.title} runs that can save a snapshot`, { outcome });
   }
 
   #findEnd(): Promise<Place> {
@@ -217,5 +217,5 @@ async function describe(keys: StoreKeys, last: number): Promise<Omit<StoreStatus
 }
 
 function refusal(message: string): QuorateError {
-  return new QuorateError("REFUSED", "not-applied", message);
+  return new QuorateError("REFUSED", message, { outcome: "not-applied" });
 }

@@ -152,7 +152,8 @@ export class RunningReplica<Command, Result> {
   }
 
   async compare(options: CallOptions = {}): Promise<StoreComparison> {
-    if (!this.#hasDigest) throw new QuorateError("BAD_OPTION", "not-applied", 'compare: the store has no "digest".');
+    if (!this.#hasDigest)
+      throw new QuorateError("BAD_OPTION", 'compare: the store has no "digest".', { outcome: "not-applied" });
     const remaining = this.#limitTime(options);
     if (this.#isChecking) await this.#awaitStart(remaining(), "start");
     let index = await this.#appendAndWait(encodeMarker(null), { ...options, ...remaining() }, "start");
@@ -161,13 +162,17 @@ export class RunningReplica<Command, Result> {
       index = await this.#appendAndWait(encodeMarker(null), remaining(), "start");
     const { found, done } = this.#feeder.lastComparison!;
     const { timeoutMs = 0, signal } = remaining();
-    const late = (code: Code, why: string): Error => new QuorateError(code, "applied", `compare has ended: ${why}.`);
+    const late = (code: Code, why: string): Error =>
+      new QuorateError(code, `compare has ended: ${why}.`, { outcome: "applied" });
     try {
       await limitWait(this.#log.connection.clock, timeoutMs, signal, done, late);
     } catch (error) {
       const cause: unknown = this.ended.aborted ? this.ended.reason : error;
       if (!(cause instanceof QuorateError))
-        throw new QuorateError("MACHINE_FAULT", "applied", `compare has failed: ${reasonOf(cause)}`, {}, null, cause);
+        throw new QuorateError("MACHINE_FAULT", `compare has failed: ${reasonOf(cause)}`, {
+          outcome: "applied",
+          cause,
+        });
       // At the deadline, the replicas that have not voted count as silent.
       if (found.latest === null || !hasCode(cause, "DEADLINE")) throw withOutcome(cause, "applied");
     }
@@ -175,7 +180,7 @@ export class RunningReplica<Command, Result> {
   }
 
   close(): Promise<void> {
-    this.#end(new QuorateError("CLOSED", "not-applied", `${this.#subject} was closed.`));
+    this.#end(new QuorateError("CLOSED", `${this.#subject} was closed.`, { outcome: "not-applied" }));
     return this.#running;
   }
 
@@ -239,7 +244,9 @@ export class RunningReplica<Command, Result> {
       const what = this.#isChecking
         ? "could not yet check its position in the log"
         : "could not yet vouch for its data";
-      return new QuorateError(code, "not-applied", `${this.#subject} ${what}: ${why}.${this.#explainDoubt()}`);
+      return new QuorateError(code, `${this.#subject} ${what}: ${why}.${this.#explainDoubt()}`, {
+        outcome: "not-applied",
+      });
     });
   }
 
@@ -256,7 +263,7 @@ export class RunningReplica<Command, Result> {
     });
     if (this.#feeder.standing.repairCount === repairCount) return result;
     const message = `The call was applied as entry ${index}. ${this.#subject} has computed its result from data that were in doubt, and has since replaced them.`;
-    throw new QuorateError("RESULT_LOST", "applied", message, { index });
+    throw new QuorateError("RESULT_LOST", message, { outcome: "applied", detail: { index } });
   }
 
   #limitTime(options: CallOptions): () => CallOptions {
@@ -302,7 +309,7 @@ export class RunningReplica<Command, Result> {
   #failPassed(index: number): never {
     if (index > this.#feeder.loadedTo) throw withOutcome(this.#haltForChange(), "unknown");
     const message = `The call was applied as entry ${index}. ${this.#subject} was behind, and has got it within a snapshot, without its result.`;
-    throw new QuorateError("RESULT_LOST", "applied", message, { index });
+    throw new QuorateError("RESULT_LOST", message, { outcome: "applied", detail: { index } });
   }
 
   async #reach(index: number, { timeoutMs = 0, signal }: CallOptions): Promise<void> {
@@ -315,7 +322,7 @@ export class RunningReplica<Command, Result> {
     this.#waits.set(wait, true);
     await limitWait(this.#log.connection.clock, timeoutMs, signal, reached, (code, why) => {
       const message = `${this.#subject} is at entry ${this.#place.index}, and the wait for entry ${index} has ended: ${why}.${this.#explainDoubt()}`;
-      return new QuorateError(code, "not-applied", message, { index });
+      return new QuorateError(code, message, { outcome: "not-applied", detail: { index } });
     }).finally(() => this.#waits.delete(wait));
   }
 
@@ -339,7 +346,9 @@ export class RunningReplica<Command, Result> {
       },
       skipped: ({ index, tag }) => {
         const message = `An operator has skipped the call, which is entry ${index} of the log.`;
-        this.#calls.get(tag)?.reject(new QuorateError("REFUSED", "not-applied", message, { index }));
+        this.#calls
+          .get(tag)
+          ?.reject(new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { index } }));
         this.#calls.delete(tag);
       },
       advanced: (places) => {
@@ -355,7 +364,7 @@ export class RunningReplica<Command, Result> {
         this.#end(
           error instanceof QuorateError
             ? withOutcome(error, "not-applied")
-            : new QuorateError("HALTED", "not-applied", message, {}, null, error),
+            : new QuorateError("HALTED", message, { outcome: "not-applied", cause: error }),
         );
       },
       warn: this.#warn,
@@ -364,7 +373,10 @@ export class RunningReplica<Command, Result> {
 
   #haltForChange(): QuorateError {
     const message = `${this.#subject} has entries that the log has lost, for example through a restore. Move its store aside, and start with an empty one. Or make it the state of all replicas, with seed and replace: true.`;
-    const error = new QuorateError("LOG_CHANGED", "not-applied", message, { index: this.#place.index });
+    const error = new QuorateError("LOG_CHANGED", message, {
+      outcome: "not-applied",
+      detail: { index: this.#place.index },
+    });
     this.#end(error);
     return error;
   }

@@ -31,5 +31,5 @@ export function participantOf<Command, Result, View, Condition>(
 }
 
 export function misuse(words: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `${words} Nothing was sent.`);
+  return new QuorateError("BAD_OPTION", `${words} Nothing was sent.`, { outcome: "not-applied" });
 }

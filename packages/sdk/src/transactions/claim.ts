@@ -85,7 +85,8 @@ export class Claim {
         timeoutMs,
         signal,
         admitted,
-        (code, why) => new QuorateError(code, "not-applied", `The transaction gave up waiting for its turn: ${why}.`),
+        (code, why) =>
+          new QuorateError(code, `The transaction gave up waiting for its turn: ${why}.`, { outcome: "not-applied" }),
       );
       // A weak claim holds only while it is young.
       if (this.#mode === "weak") this.#sinceMs = Math.max(0, this.#clock.wallMs());

@@ -76,11 +76,9 @@ export class Contest {
   runFunction<T>(run: () => T | Promise<T>): Promise<T> {
     const { timeoutMs = 0, signal } = this.remaining();
     const aborted = (): QuorateError =>
-      new QuorateError(
-        "ABORTED",
-        "not-applied",
-        "The transaction was given up: its signal fired. Nothing was applied.",
-      );
+      new QuorateError("ABORTED", "The transaction was given up: its signal fired. Nothing was applied.", {
+        outcome: "not-applied",
+      });
     if (signal?.aborted === true) return Promise.reject(aborted());
     const startMs = this.clock.nowMs();
     let isOpen = false;
@@ -192,6 +190,11 @@ export class Contest {
     const history = this.#lastAbort === null ? "." : `, ${describeTries(tries, conflicts, this.#lastAbort)}`;
     const message = `The transaction did not end within its timeoutMs of ${this.#timeoutMs} ms${history} ${ending}`;
     const detail = { ...cause?.detail, tries, conflicts };
-    return new QuorateError("DEADLINE", cause?.outcome ?? "not-applied", message, detail, cause?.request, cause);
+    return new QuorateError("DEADLINE", message, {
+      outcome: cause?.outcome ?? "not-applied",
+      detail,
+      request: cause?.request,
+      cause,
+    });
   }
 }

@@ -37,22 +37,15 @@ export function abortError(abort: TryAbort): QuorateError {
   } = abort;
   const room = failed?.machine === APP_MACHINE ? ` (${describeSpan(failed)})` : "";
   if (cause === "refused")
-    return refusedError(
-      reason,
-      `Part ${part} of the transaction${room}`,
-      "not-applied",
-      { part },
-      null,
-      readStoredReason("REFUSED", reason),
-    );
+    return refusedError(reason, `Part ${part} of the transaction${room}`, {
+      outcome: "not-applied",
+      detail: { part },
+      reason: readStoredReason("REFUSED", reason),
+    });
   return new QuorateError(
     cause === "unmet" ? "REFUSED" : (cause as Code),
-    "not-applied",
     `The transaction has aborted at part ${part}${room}, and nothing was applied: ${describe(abort)}`,
-    { part, reason },
-    null,
-    undefined,
-    readStoredReason(cause, reason),
+    { outcome: "not-applied", detail: { part, reason }, reason: readStoredReason(cause, reason) },
   );
 }
 
@@ -73,7 +66,7 @@ export function throwNotApplied(error: unknown): never {
     error.outcome === "not-applied"
       ? error.message
       : "The transaction ended while a group had not answered a check or claim of its keys. Nothing was applied.";
-  throw new QuorateError(error.code, "not-applied", message, error.detail, null, error);
+  throw new QuorateError(error.code, message, { outcome: "not-applied", detail: error.detail, cause: error });
 }
 
 function describe({ cause, reason }: Abort): string {

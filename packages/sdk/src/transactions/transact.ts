@@ -269,7 +269,10 @@ class Scope implements TransactionRun {
     requireFewParts(this.#reads.length + this.#writes.length);
     if (this.#keysRead <= READ_KEYS_MAX) return;
     const message = `The transaction has read more than ${READ_KEYS_MAX} keys, so it was not sent. Split it.`;
-    throw new QuorateError("TOO_LARGE", "not-applied", message, { keys: this.#keysRead, keysMax: READ_KEYS_MAX });
+    throw new QuorateError("TOO_LARGE", message, {
+      outcome: "not-applied",
+      detail: { keys: this.#keysRead, keysMax: READ_KEYS_MAX },
+    });
   }
 }
 

@@ -89,9 +89,8 @@ export function requireFewParts(parts: number): void {
   if (parts <= PARTS_MAX) return;
   throw new QuorateError(
     "TOO_LARGE",
-    "not-applied",
     `The transaction has more than ${PARTS_MAX} parts, so it was not sent. Split it.`,
-    { parts, partsMax: PARTS_MAX },
+    { outcome: "not-applied", detail: { parts, partsMax: PARTS_MAX } },
   );
 }
 
@@ -111,7 +110,7 @@ async function cut({ router, remaining }: Contest, steps: readonly Step[]): Prom
     for (const range of ranges) {
       if (range.group === MAIN_GROUP) {
         const message = `The rooms of machine "${machine}" stem from a release without groups, and cannot take part in transactions. Copy them to a new machine.`;
-        throw new QuorateError("BAD_OPTION", "not-applied", message, { machine });
+        throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
       }
       const piece = ranges.length === 1 ? span : intersect(span, range);
       const last = pieces.at(-1);
@@ -195,7 +194,7 @@ function encodeWithinLimit(request: CommitRequest): Uint8Array {
   const bytesMax = TRANSACTION_BYTES_MAX - OVERHEAD_BYTES;
   if (bytes.length <= bytesMax) return bytes;
   const message = `The transaction has ${bytes.length} bytes, and the limit is ${bytesMax}, so it was not sent. Split it.`;
-  throw new QuorateError("TOO_LARGE", "not-applied", message, { bytes: bytes.length, bytesMax });
+  throw new QuorateError("TOO_LARGE", message, { outcome: "not-applied", detail: { bytes: bytes.length, bytesMax } });
 }
 
 function machineOf(step: Step): string {

@@ -48,7 +48,10 @@ export async function bundleApp(file: string): Promise<BuiltBundle> {
   const manifest = await runner.load().finally(() => runner.close());
   const loadTables = (): readonly UntypedTable[] => Object.values(runApp(file, plain.code)).filter(isTable);
   if (typeof manifest !== "string") return { ...built, file: name, manifest, startRunner, loadTables };
-  throw new QuorateError("BAD_OPTION", "not-applied", `${file} does not load: ${manifest}`, { file });
+  throw new QuorateError("BAD_OPTION", `${file} does not load: ${manifest}`, {
+    outcome: "not-applied",
+    detail: { file },
+  });
 }
 
 /** Runs the file of an application in this process, and returns its exports. */
@@ -67,7 +70,7 @@ function runApp(file: string, code: string): Readonly<Record<string, unknown>> {
     return (compileFunction(code, ["$quorate"]) as (given: object) => Record<string, unknown>)(runtime);
   } catch (cause) {
     const message = `${file} does not load: ${reasonOf(cause)}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { file }, null, cause);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { file }, cause });
   }
 }
 
@@ -116,14 +119,11 @@ async function build(folder: string, name: string, minifyIdentifiers: boolean): 
   } catch (cause) {
     const { errors } = cause as Partial<BuildFailure>;
     const why = errors?.map(describeMistake).join("\n") ?? reasonOf(cause);
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      `${name} cannot be bundled:\n${why}`,
-      { file: name },
-      null,
+    throw new QuorateError("BAD_OPTION", `${name} cannot be bundled:\n${why}`, {
+      outcome: "not-applied",
+      detail: { file: name },
       cause,
-    );
+    });
   }
 }
 

@@ -22,5 +22,5 @@ export async function deployBundle(quorate: Quorate, bundle: Bundle, options: De
   const groups = behind.map(({ group }) => group).join(", ");
   const why = behind.find(({ problem }) => problem !== "")?.problem ?? "";
   const message = `Deploy ${id} is stored, but not yet in force in group ${groups}, which will switch by itself. See: quorate deploy status. ${why}`;
-  throw new QuorateError("DEADLINE", "applied", message.trim(), { deploy: id, groups });
+  throw new QuorateError("DEADLINE", message.trim(), { outcome: "applied", detail: { deploy: id, groups } });
 }

@@ -30,5 +30,5 @@ export function findEsbuild(file: string): typeof Esbuild {
   const message =
     `To bundle ${file}, Quorate needs esbuild ${VERSION_MIN} or later, but ${tooOld ?? `${dirname(resolve(file))} has none`}. ` +
     "Install it in your project: npm install --save-dev esbuild@latest";
-  throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { file } });
 }

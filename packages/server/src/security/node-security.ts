@@ -37,13 +37,12 @@ export function checkAddresses(
   if (exposed === undefined || tls !== undefined || (insecure === true && allowDeploy !== true)) return;
   throw new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `${exposed} can be reached from other machines, and without TLS everybody there could read and change everything. ` +
       `Make certificates with "quorate certs --cluster ${shellWord(cluster)} --peers ID=HOST:PORT,…", and start each node with --tls FOLDER (tls: "FOLDER"). ` +
       (allowDeploy === true
         ? "With --allow-deploy, they could also run code on this machine, so --insecure is not enough"
         : "If you trust everybody in that network, set --insecure (insecure: true)"),
-    { address: exposed },
+    { outcome: "not-applied", detail: { address: exposed } },
   );
 }
 
@@ -156,7 +155,7 @@ export class NodeSecurity {
       if (revoked.length === 0) throw error;
       const names = revoked.map((name) => JSON.stringify(name)).join(", ");
       const message = `${reasonOf(error)}. But the tokens whose entries have changed are refused until the file is corrected: ${names}`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, error);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", cause: error });
     }
   }
 
@@ -176,5 +175,5 @@ export class NodeSecurity {
 
 function unusableFilesError(what: string, error: unknown): QuorateError {
   const message = `the changes in ${what} cannot be used, so the previous content stays in use: ${reasonOf(error)}`;
-  return new QuorateError("BAD_OPTION", "not-applied", message, {}, null, error);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", cause: error });
 }

@@ -132,5 +132,5 @@ function readIfPresent(folder: string, name: string): Buffer | undefined {
 }
 
 export function tlsError(why: string, cause?: unknown): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `TLS cannot be used: ${why}`, {}, null, cause);
+  return new QuorateError("BAD_OPTION", `TLS cannot be used: ${why}`, { outcome: "not-applied", cause });
 }

@@ -92,7 +92,7 @@ export function readValidEntries(file: string): readonly StoredToken[] | null {
 function readFile(file: string, keepsComment: boolean): Tokens {
   if (!existsSync(file)) {
     const message = `the tokens file ${file} cannot be found. Make it with: quorate token add NAME --tokens ${shellWord(file)}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { file } });
   }
   const [knownNames, namesByHash] = [new Set<string>(), new Map<string, string>()];
   const distinctToken = converted(fields(TOKEN_FIELDS, { keepsComment }), (each, refuse) => {

@@ -46,7 +46,7 @@ export async function downloadCluster<T>(
   const { timeoutMs = TIMEOUT_MS, allowPartial = false } = options;
   if (allowPartial && timeoutMs === 0) {
     const message = "--allow-partial needs a --timeout above 0, after which it leaves a group out";
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   const history: History = { needsPause: false, misses: 0, endMs: null, avoided: new Set(), failures: new Map() };
   for (;;) {
@@ -140,7 +140,7 @@ async function readMainRevision(quorate: Quorate, timeoutMs: number): Promise<nu
     if (!(error instanceof QuorateError) || !SILENCES.has(error.code)) throw error;
     const why = `nothing was saved: even a partial backup needs the main group, which lists all others`;
     const message = `${why}. ${error.message.replace(/\.$/u, "")}. ${SAVE_FOLDERS_ADVICE}`;
-    throw new QuorateError(error.code, error.outcome, message, error.detail, null, error);
+    throw new QuorateError(error.code, message, { outcome: error.outcome, detail: error.detail, cause: error });
   }
 }
 
@@ -178,11 +178,9 @@ async function planDownloads(
     // If keyed groups were created meanwhile, the saved catalog may name groups that are not in the
     // file.
     if (((await readCatalog(quorate, timeoutMs))?.groups.length ?? 0) === keyedGroups.length) return note;
-    throw new QuorateError(
-      "TOO_STALE",
-      "not-applied",
-      "the cluster has just created groups for keyed machines: save it again",
-    );
+    throw new QuorateError("TOO_STALE", "the cluster has just created groups for keyed machines: save it again", {
+      outcome: "not-applied",
+    });
   };
   const saveKeyedGroups = keyedGroups.map((group): WriteSnapshot => {
     const left = missing.find((each) => each.group === group);
@@ -261,7 +259,10 @@ function createDownload(
       if (mayPass && clock.nowMs() < endMs) continue;
       const what = group === MAIN_GROUP ? "a snapshot" : `a snapshot of group ${group}`;
       const reasons = refusals.map(({ message }) => message).join("; ");
-      throw new QuorateError("NO_REPLICA", "not-applied", `no node sent ${what}. ${reasons}`, { group });
+      throw new QuorateError("NO_REPLICA", `no node sent ${what}. ${reasons}`, {
+        outcome: "not-applied",
+        detail: { group },
+      });
     }
   };
 }

@@ -38,7 +38,11 @@ export async function explainFailures(
     "To save all other groups, add --allow-partial",
     ...(isLost ? [SAVE_FOLDERS_ADVICE] : []),
   ];
-  return new QuorateError("NO_REPLICA", "not-applied", sentences.join(". "), { groups: groups.join(",") }, null, cause);
+  return new QuorateError("NO_REPLICA", sentences.join(". "), {
+    outcome: "not-applied",
+    detail: { groups: groups.join(",") },
+    cause,
+  });
 }
 
 function hasMajority({ voters }: GroupState): boolean {

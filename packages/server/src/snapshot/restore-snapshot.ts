@@ -88,7 +88,10 @@ function checkOptions(
   { note, missing }: SavedCluster,
 ): void {
   const optionError = (why: string): QuorateError =>
-    new QuorateError("BAD_OPTION", "not-applied", `the snapshot was not restored: ${why}`, { cluster });
+    new QuorateError("BAD_OPTION", `the snapshot was not restored: ${why}`, {
+      outcome: "not-applied",
+      detail: { cluster },
+    });
   const invalidNode = nodes.find((node) => !Number.isInteger(node) || node < 1 || node > NODE_MAX);
   if (invalidNode !== undefined) throw optionError(`node ids must be from 1 to ${NODE_MAX}, not ${invalidNode}`);
   if (nodes.length === 0 || new Set(nodes).size !== nodes.length)

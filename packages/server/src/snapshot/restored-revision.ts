@@ -24,9 +24,8 @@ export function readRestoreTime(failure: string = "the snapshot was not restored
   const at = new Date(nowMs).toISOString();
   throw new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `${failure}: the clock of this machine says ${at}, and the new cluster would get wrong revisions from it. Set the clock, and try again`,
-    { at },
+    { outcome: "not-applied", detail: { at } },
   );
 }
 

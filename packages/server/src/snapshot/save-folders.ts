@@ -110,11 +110,17 @@ async function openFolders(paths: readonly string[]): Promise<readonly SalvagedF
     // A restored cluster may have the name of the old one, but its logs have other entries.
     if (!belongToSameCluster(first, folder)) {
       const why = `${paths[0]} and ${path} belong to different clusters: only use the folders of one cluster`;
-      throw new QuorateError("BAD_OPTION", "not-applied", `nothing was saved: ${why}`, { data: path });
+      throw new QuorateError("BAD_OPTION", `nothing was saved: ${why}`, {
+        outcome: "not-applied",
+        detail: { data: path },
+      });
     }
     if (!isSameTimeline(first.identity.timeline ?? FIRST_TIMELINE, folder.identity.timeline ?? FIRST_TIMELINE)) {
       const why = `${paths[0]} and ${path} are in different timelines: only use the folders of one side of a failover`;
-      throw new QuorateError("BAD_OPTION", "not-applied", `nothing was saved: ${why}`, { data: path });
+      throw new QuorateError("BAD_OPTION", `nothing was saved: ${why}`, {
+        outcome: "not-applied",
+        detail: { data: path },
+      });
     }
     folders.push(folder);
   }
@@ -129,7 +135,11 @@ async function openFolder(path: string): Promise<SalvagedFolder> {
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     const message = `the data folder ${path} cannot be saved: ${error.message}`;
-    throw new QuorateError(error.code, error.outcome, message, { ...error.detail, data: path }, null, error);
+    throw new QuorateError(error.code, message, {
+      outcome: error.outcome,
+      detail: { ...error.detail, data: path },
+      cause: error,
+    });
   }
 }
 
@@ -147,5 +157,5 @@ function createMissingMainGroupError(data: readonly string[], olderCopies: reado
   const message =
     `nothing was saved: ${data.join(", ")} ${data.length === 1 ? "has" : "have"} no intact data of group ${MAIN_GROUP}, the main group. ` +
     `Add the data folder of a node that was a voter of this group. ${older}To look for damage, run: quorate log verify FOLDER`;
-  return new QuorateError("BAD_OPTION", "not-applied", message, { data: data.join(", ") });
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { data: data.join(", ") } });
 }

@@ -54,14 +54,20 @@ export async function readSavedFile(
   const openedFile = await promiseOf<DiskFile>((done) =>
     createReadOnlyNodeDisk(dirname(resolve(file))).open(basename(file), done),
   ).catch((error: unknown) => {
-    throw new QuorateError("BAD_OPTION", "not-applied", `${file} cannot be read: ${reasonOf(error)}`, { file });
+    throw new QuorateError("BAD_OPTION", `${file} cannot be read: ${reasonOf(error)}`, {
+      outcome: "not-applied",
+      detail: { file },
+    });
   });
   // If the start cannot be read, `readSnapshots` reports that.
   const head = await promiseOf<Uint8Array>((done) => openedFile.read(0, BOLT_HEAD_BYTES, done)).catch(() => null);
   if (head === null || !isEtcdSnapshot(head)) return readSnapshots(openedFile, onSnapshot, extent);
   await promiseOf((done) => openedFile.close(done));
-  throw new QuorateError("BAD_OPTION", "not-applied", `${file} is a snapshot of etcd. ${explainEtcdSnapshot(file)}`, {
-    file,
+  throw new QuorateError("BAD_OPTION", `${file} is a snapshot of etcd. ${explainEtcdSnapshot(file)}`, {
+    outcome: "not-applied",
+    detail: {
+      file,
+    },
   });
 }
 

@@ -21,14 +21,16 @@ export async function streamBackup(
   let sentBytes = 0;
   const requireEnd = (position: number): void => {
     if (position !== sentBytes)
-      throw new QuorateError("ABORTED", "not-applied", "a node has stopped sending its part. Save it again");
+      throw new QuorateError("ABORTED", "a node has stopped sending its part. Save it again", {
+        outcome: "not-applied",
+      });
   };
   const stream: WritableFile = {
     async write(bytes, offset, length, position) {
       requireEnd(position);
       sentBytes += length;
       await write(bytes.subarray(offset, offset + length)).catch((cause: unknown) => {
-        throw new QuorateError("ABORTED", "not-applied", "the client has gone", {}, null, cause);
+        throw new QuorateError("ABORTED", "the client has gone", { outcome: "not-applied", cause });
       });
       return { bytesWritten: length };
     },

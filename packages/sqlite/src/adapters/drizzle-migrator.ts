@@ -69,7 +69,7 @@ function splitMigrations(scripts: readonly string[]): Migration[] {
   if (statements.length === 0) return migrations;
   const message =
     "drizzleMigrator: the statements do not end with the record of a migration. Pass this callback to migrate of Drizzle 0.45.";
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 /** Another process may have run some since Drizzle has looked. */

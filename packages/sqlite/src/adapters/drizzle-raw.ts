@@ -63,7 +63,7 @@ export class RawQueries {
       if (parseQuery(sql, params).isRead) continue;
       const message =
         "The batch was not run, because one of its raw writes has already run alone. Create raw queries within the call of batch, with no await or other query in between.";
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
     }
   }
 

@@ -98,7 +98,7 @@ export function openDrizzle<Orm extends object>(
   if (session?.client !== query) {
     const message =
       'openDrizzle: create must return drizzle(query, batch, …) of "drizzle-orm/sqlite-proxy", as in Drizzle 0.45.';
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   returnRawRowsAsObjects(session);
   wrapErrorsAsOnFile(session);
@@ -132,7 +132,7 @@ function replaceTransactions(
       if (innermost === undefined) {
         const message =
           "The transaction has ended. Await each query of tx within its function, or use the database itself.";
-        throw new QuorateError("CLOSED", "not-applied", message);
+        throw new QuorateError("CLOSED", message, { outcome: "not-applied" });
       }
       const parsed = toQuery(sql, params, method);
       return shape(await enqueue(innermost, () => tx.query(parsed)), method);
@@ -179,7 +179,7 @@ function callAsyncWork(connection: OrmConnection, scope: Scope, work: () => unkn
   if (!hasQueried || isThenable(result)) return result;
   const message =
     "The transaction was rolled back, because its function returned without waiting for its queries. Make the function async, and await each query.";
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 function enqueue<T>(scope: Scope, work: () => Promise<T>): Promise<T> {

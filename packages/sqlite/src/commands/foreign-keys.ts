@@ -19,7 +19,7 @@ const FIND_ACTION = `SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s
 
 export function pragmaIgnored(where: keyof typeof ADVICE): QuorateError {
   const message = `PRAGMA foreign_keys = ON has no effect in a transaction that has them off, so later statements would skip their checks and cascades. ${ADVICE[where]}`;
-  return new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.auth });
+  return new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { sqliteCode: RESULT.auth } });
 }
 
 /** Follows the SQL of one transaction that has foreign keys off. */

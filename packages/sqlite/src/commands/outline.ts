@@ -98,7 +98,7 @@ export function requirePairedSavepoints(texts: readonly string[]): void {
 
 function unpaired(given: string, missing: string): QuorateError {
   const message = `${given} has no ${missing} in the same call, and each call is one transaction. Use db.transaction(async (tx) => …).`;
-  return new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.auth });
+  return new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { sqliteCode: RESULT.auth } });
 }
 
 export function turnsForeignKeysOff(sql: string): boolean {

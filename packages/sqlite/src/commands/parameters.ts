@@ -23,7 +23,7 @@ export function requireValues(sql: string, values: SqlValues | null): void {
   for (const [key, value] of Object.entries(values ?? {})) {
     if (typeof value !== "string" || !value.includes("\0")) continue;
     const message = `The text at ${JSON.stringify(key)} of the values has a NUL character. Remove it, or pass the text as bytes.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
 }
 
@@ -67,5 +67,5 @@ function missingError(parameter: string, isScript: boolean): QuorateError {
     ? "A script takes no values, so pass that statement to run(sql, values)."
     : "Pass an array with a value for each ?, or an object with a field for each :name. For NULL, pass null.";
   const message = `The parameter ${parameter} of the SQL has no value. ${advice}`;
-  return new QuorateError("BAD_OPTION", "not-applied", message, { parameter });
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { parameter } });
 }

@@ -84,7 +84,7 @@ export async function sendParts(
       // The replica has got the part within a snapshot. If it was refused, so is the next entry.
       if (error.code === "RESULT_LOST") continue;
       const message = `The transaction is not committed, because the upload of its statements has failed: ${error.message}`;
-      throw new QuorateError(error.code, "not-applied", message, error.detail, null, error);
+      throw new QuorateError(error.code, message, { outcome: "not-applied", detail: error.detail, cause: error });
     }
   }
 }
@@ -102,5 +102,8 @@ export function exceedsEntry(command: object): boolean {
 export function requireWithinLimit(body: RecordWriter): void {
   if (body.byteLength <= BODY_BYTES_MAX) return;
   const message = `The statements and values of a transaction may have ${BODY_BYTES_MAX >> 20} MiB, and this one has more. Nothing of it is committed. Split it into several transactions.`;
-  throw new QuorateError("TOO_LARGE", "not-applied", message, { bytesMax: BODY_BYTES_MAX, sqliteCode: RESULT.tooBig });
+  throw new QuorateError("TOO_LARGE", message, {
+    outcome: "not-applied",
+    detail: { bytesMax: BODY_BYTES_MAX, sqliteCode: RESULT.tooBig },
+  });
 }

@@ -59,7 +59,7 @@ function encode(value: unknown): Uint8Array {
     return encodeCbor(value);
   } catch (error) {
     const message = `The statement cannot be stored in a log: ${reasonOf(error)}`;
-    throw new QuorateError("BAD_COMMAND", "not-applied", message, {}, null, error);
+    throw new QuorateError("BAD_COMMAND", message, { outcome: "not-applied", cause: error });
   }
 }
 

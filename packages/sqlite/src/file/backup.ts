@@ -55,7 +55,7 @@ export async function writeBackup(keeper: FileKeeper, name: string): Promise<voi
   } catch (error) {
     if (error instanceof QuorateError) throw error;
     const message = `backup could not write ${path}: ${reasonOf(error)}. Check that its folder exists, and has space for twice the database. Then call it again.`;
-    throw new QuorateError("MACHINE_FAULT", "not-applied", message, {}, null, error);
+    throw new QuorateError("MACHINE_FAULT", message, { outcome: "not-applied", cause: error });
   } finally {
     if (folder !== null) await rm(folder, { recursive: true, force: true });
   }
@@ -65,5 +65,7 @@ export async function writeBackup(keeper: FileKeeper, name: string): Promise<voi
 function requireUnused(path: string): void {
   const used = [path, `${path}-wal`, `${path}-journal`].find((each) => existsSync(each));
   if (used !== undefined)
-    throw new QuorateError("BAD_OPTION", "not-applied", `backup: ${used} exists. Choose another path, or delete it.`);
+    throw new QuorateError("BAD_OPTION", `backup: ${used} exists. Choose another path, or delete it.`, {
+      outcome: "not-applied",
+    });
 }

@@ -148,22 +148,20 @@ export class FileKeeper {
     const doubt = this.#guard?.findDoubt() ?? (isReplaced ? "its data were outvoted meanwhile" : null);
     if (doubt === null) return;
     const message = `The replica of ${this.#name} answers nothing, because ${doubt}. A barrier waits until it serves again.`;
-    throw new QuorateError("TOO_STALE", "not-applied", message);
+    throw new QuorateError("TOO_STALE", message, { outcome: "not-applied" });
   }
 
   get #unchanged(): DatabaseFile {
     if (!this.#opened.hasChanged) return this.#opened;
     const message = `${this.#name} has changed while it was closed, and is not rebuilt yet. Await a barrier first.`;
-    throw new QuorateError("TOO_STALE", "not-applied", message);
+    throw new QuorateError("TOO_STALE", message, { outcome: "not-applied" });
   }
 
   get #opened(): DatabaseFile {
     if (this.#file !== null) return this.#file;
-    throw new QuorateError(
-      "CLOSED",
-      "not-applied",
-      `${this.#name} is not open. Its replica has ended, or not yet begun.`,
-    );
+    throw new QuorateError("CLOSED", `${this.#name} is not open. Its replica has ended, or not yet begun.`, {
+      outcome: "not-applied",
+    });
   }
 
   #locate(): string {
@@ -175,7 +173,7 @@ export class FileKeeper {
   #requireFile(): void {
     if (existsSync(this.#locate())) return;
     const message = `seed: the file ${resolve(this.#name)} does not exist. Check its path. To begin without data, leave out seed.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
 
   #open(): string {

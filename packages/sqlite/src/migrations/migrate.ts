@@ -36,14 +36,11 @@ export async function migrate(
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       const message = `The migration ${JSON.stringify(migration.name)} has failed: ${error.message}`;
-      throw new QuorateError(
-        error.code,
-        error.outcome,
-        message,
-        { ...error.detail, migration: migration.name },
-        null,
-        error,
-      );
+      throw new QuorateError(error.code, message, {
+        outcome: error.outcome,
+        detail: { ...error.detail, migration: migration.name },
+        cause: error,
+      });
     }
   }
   return applied;

@@ -86,7 +86,7 @@ class MigrationConnection {
     } catch (error) {
       if (!(error instanceof QuorateError) || !this.#chain.hasCommitted) throw error;
       const message = `${error.message} (What the migration had committed before stays.)`;
-      throw new QuorateError(error.code, "unknown", message, error.detail, null, error);
+      throw new QuorateError(error.code, message, { outcome: "unknown", detail: error.detail, cause: error });
     } finally {
       await this.#chain.end("rollback");
     }
@@ -126,7 +126,9 @@ class MigrationConnection {
   #enqueue(step: Step): Promise<SqlRunResult> {
     return new Promise((resolve, reject) => {
       if (this.#hasEnded)
-        throw new QuorateError("CLOSED", "not-applied", "The migration has ended. Await each of its statements.");
+        throw new QuorateError("CLOSED", "The migration has ended. Await each of its statements.", {
+          outcome: "not-applied",
+        });
       const onFailure = (error: Error): void => {
         // The error fails the whole migration if its function has returned, or after a nested BEGIN: no ROLLBACK can undo the rest.
         if (this.#hasEnded || this.#scope?.hasNestedBegin === true) this.#failure ??= error;

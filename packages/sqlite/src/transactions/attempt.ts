@@ -114,7 +114,7 @@ export class Attempt {
     return new Promise((resolve, reject) => {
       if (this.#hasEnded) {
         const message = "The transaction has ended. Await each of its statements within its function.";
-        throw new QuorateError("CLOSED", "not-applied", message);
+        throw new QuorateError("CLOSED", message, { outcome: "not-applied" });
       }
       const onFailure = (error: QuorateError): void => {
         // A function that has returned cannot handle the error, so its other statements must not commit.
@@ -178,7 +178,7 @@ export class Attempt {
       const message =
         `The migration would break the foreign key from ${String(link)}. It turns foreign keys off, and they stay off ` +
         "for its whole transaction. Run the statements that need cascades separately, or correct those rows.";
-      throw new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.foreignKey });
+      throw new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { sqliteCode: RESULT.foreignKey } });
     }
   }
 

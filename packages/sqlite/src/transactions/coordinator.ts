@@ -32,8 +32,8 @@ export function coordinatorOf(db: SqliteDatabase, caller: string): Coordinator {
   if (coordinator !== undefined) return coordinator;
   throw new QuorateError(
     "BAD_OPTION",
-    "not-applied",
     `${caller}: db must be the awaited result of replicateSqlite, from the same release of Quorate.`,
+    { outcome: "not-applied" },
   );
 }
 
@@ -113,7 +113,7 @@ export class Coordinator {
 
   async close(): Promise<void> {
     if (this.#host.lock.hasOwnClaims)
-      await this.#end(new QuorateError("CLOSED", "not-applied", "The database was closed."));
+      await this.#end(new QuorateError("CLOSED", "The database was closed.", { outcome: "not-applied" }));
     return this.replica.close();
   }
 

@@ -43,7 +43,7 @@ export function markCaller(): Mark {
 export function writeOutsideTransaction(): QuorateError {
   const message =
     "The write comes from within a transaction or a migration, but does not use its handle, so it would stay if that failed. Write through tx, and pass tx to your helpers. Or write after the transaction.";
-  return new QuorateError("BAD_OPTION", "not-applied", message);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 /** One run of a user's function. */

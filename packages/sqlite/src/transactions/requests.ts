@@ -52,7 +52,7 @@ export class KeyedRequest {
 
   refusal(): QuorateError {
     const message = `The idempotency key ${JSON.stringify(this.#key)} was used for another request. Repeat that one unchanged, or use a new key for a new operation.`;
-    return new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.error });
+    return new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { sqliteCode: RESULT.error } });
   }
 }
 

@@ -55,7 +55,7 @@ function transactUnder(holder: Writer, options: CallOptions): Transact {
     if (holder.lossCount === lossCount) return;
     const message =
       "The migration has lost the write lock, because its process was blocked or cut off. Check the data, and run the migrations again.";
-    throw new QuorateError("REFUSED", "not-applied", message, { sqliteCode: RESULT.busySnapshot });
+    throw new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { sqliteCode: RESULT.busySnapshot } });
   }
   return (work, plan = {}) => {
     const writer = new Writer(holder.host, { ...options, ...plan }, holder);

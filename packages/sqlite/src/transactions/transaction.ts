@@ -120,6 +120,6 @@ function encodeResult(value: unknown): Uint8Array {
     return encodeCbor(value);
   } catch (error) {
     const message = `A transaction with an idempotency key stores its result, so return plain data: ${reasonOf(error)}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, error);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", cause: error });
   }
 }

@@ -195,10 +195,10 @@ export class WriteQueue {
 
 function databaseLocked(code: Code, why: string): QuorateError {
   const message = `The database is locked: the write has waited for a transaction or for the cluster, and ${why}. Try again, or raise timeoutMs. Within a transaction, write through its own handle.`;
-  return new QuorateError(code, "not-applied", message, { sqliteCode: RESULT.busy });
+  return new QuorateError(code, message, { outcome: "not-applied", detail: { sqliteCode: RESULT.busy } });
 }
 
 /** A borrower may still wait for a lock that its lender no longer needs. */
 function transactionEnded(): QuorateError {
-  return new QuorateError("CLOSED", "not-applied", "The transaction has ended.");
+  return new QuorateError("CLOSED", "The transaction has ended.", { outcome: "not-applied" });
 }

@@ -96,7 +96,7 @@ export class Writer implements Lender {
         code === "ABORTED"
           ? "The transaction was aborted."
           : `The transaction has not ended within ${timeoutMs} ms, including its function and its wait for other transactions. Check the cluster, or raise timeoutMs.`;
-      this.stop(new QuorateError(code, "not-applied", message));
+      this.stop(new QuorateError(code, message, { outcome: "not-applied" }));
     });
     this.host.running.add(this);
     try {

@@ -16,7 +16,7 @@ export function checkCall(command: unknown): void {
     "replica.call: the command is a plain list of statements, which has no date and no seed. " +
     'Pass sqlCommand([[sql, [value1, value2]]]) instead, with sqlCommand from "quorate/sqlite". ' +
     "It takes the values of each statement as one array, or as an object for named parameters.";
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 /** False for the commands that run no SQL of users. */

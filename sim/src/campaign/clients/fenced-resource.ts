@@ -75,6 +75,6 @@ export class FencedResource {
 
   #checkNotRestarted(starts: number): void {
     if (starts === this.#startCount) return;
-    throw new QuorateError("CLOSED", "unknown", `${this.#name} was started anew while it was written to.`);
+    throw new QuorateError("CLOSED", `${this.#name} was started anew while it was written to.`, { outcome: "unknown" });
   }
 }

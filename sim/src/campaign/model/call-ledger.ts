@@ -7,7 +7,9 @@ import { QuorateError } from "@quorate/base";
  */
 export class OmittedCall extends QuorateError {
   constructor() {
-    super("OVERLOADED", "not-applied", "The simulator omits this call to find out whether a failure needs it.");
+    super("OVERLOADED", "The simulator omits this call to find out whether a failure needs it.", {
+      outcome: "not-applied",
+    });
   }
 }
 

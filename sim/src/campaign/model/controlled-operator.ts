@@ -29,7 +29,7 @@ export class ControlledOperator extends Operator {
     const { report, nodes } = this.#world;
     const leader = nodes[node - 1]!;
     const refuse = (why: string): void =>
-      done(new QuorateError("NO_LEADER", "not-applied", `node ${node} ${why}`), undefined);
+      done(new QuorateError("NO_LEADER", `node ${node} ${why}`, { outcome: "not-applied" }), undefined);
     if (leader.replicaOf(this.group) === null) return refuse(`has no replica of group ${this.group}`);
     if (this.placement.areStepsLost) return refuse("gets no more steps");
     const { slot, members } = replica.state().membership;

@@ -106,7 +106,10 @@ function createHooks(
     startStep: (step, replica, done) => {
       const operator = groups[step.group - MAIN_GROUP]!.controlledOperator;
       if (operator !== null) return operator.startStep(id, step, replica, done);
-      done(new QuorateError("NO_LEADER", "not-applied", "operators choose the members in this run"), undefined);
+      done(
+        new QuorateError("NO_LEADER", "operators choose the members in this run", { outcome: "not-applied" }),
+        undefined,
+      );
     },
     relayObserver: relays.observerOf(id),
   };

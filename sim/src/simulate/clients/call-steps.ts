@@ -154,7 +154,7 @@ export class CallSteps implements CallWatcher {
     this.#stage.story.add("left-out", this.#name, text, site.line).site = place.site;
     this.#stage.draws.noteCall(this.#number, false);
     await new Promise<void>((resolve) => this.#machine.process.clock.after(LEFT_OUT_MS, resolve));
-    throw new QuorateError("DEADLINE", "not-applied", LEFT_OUT);
+    throw new QuorateError("DEADLINE", LEFT_OUT, { outcome: "not-applied" });
   }
 
   /** A lease is meant to outlive its client, so it is never a leak. */

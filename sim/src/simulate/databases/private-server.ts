@@ -217,7 +217,7 @@ function findPrograms(kind: ServerKind): { program: string; compiler: string } {
 }
 
 function refusal({ name }: ServerKind, why: string, cause?: unknown): QuorateError {
-  const error = new QuorateError("BAD_OPTION", "not-applied", `start${name}: ${why}`);
+  const error = new QuorateError("BAD_OPTION", `start${name}: ${why}`, { outcome: "not-applied" });
   return cause === undefined ? error : Object.assign(error, { cause: (cause as Error).cause ?? cause });
 }
 

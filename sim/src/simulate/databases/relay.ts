@@ -317,7 +317,7 @@ export class Relay {
     const message =
       `simulate: ${this.#subject} has worked for ${limitMs / 1000} real seconds${this.#listStatements()}. ` +
       "Computing takes no virtual time, so no timeout of the server ends it. If it is only slow, raise the option timeoutMs.";
-    return new QuorateError("DEADLINE", "not-applied", message);
+    return new QuorateError("DEADLINE", message, { outcome: "not-applied" });
   }
 
   #fail(error: Error): void {
@@ -326,7 +326,9 @@ export class Relay {
     this.#isSilenced = true;
     const why = this.#server.isStopped ? "was stopped. Call stop() only after the last simulation" : error.message;
     const message = `simulate: ${this.#subject}${this.#listStatements()} ${why}`;
-    this.#run.abort(error instanceof QuorateError ? error : new QuorateError("CLOSED", "not-applied", message));
+    this.#run.abort(
+      error instanceof QuorateError ? error : new QuorateError("CLOSED", message, { outcome: "not-applied" }),
+    );
   }
 
   get #subject(): string {

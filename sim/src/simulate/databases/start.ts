@@ -76,18 +76,16 @@ export async function startRedis(options: DatabaseOptions = {}): Promise<Databas
 function checkCall(name: string, values: ArrayLike<unknown>): void {
   argument.checkArguments(name, ARGUMENTS, values);
   if (findContext() !== undefined)
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      `${name} cannot be called within a run. Call it before simulate.`,
-    );
+    throw new QuorateError("BAD_OPTION", `${name} cannot be called within a run. Call it before simulate.`, {
+      outcome: "not-applied",
+    });
 }
 
 async function start(kind: ServerKind, { setUp, timeoutMs = TIMEOUT_MS }: DatabaseOptions): Promise<Database> {
   const server = await PrivateServer.start(kind, setUp);
   const main = (): never => {
     const message = `Pass the result of start${kind.name} itself as a value of processes, and do not call its main.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   };
   const stop = (): Promise<void> => server.stop();
   databasePrograms.set(main, {

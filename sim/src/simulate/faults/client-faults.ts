@@ -186,7 +186,7 @@ export class ClientFaults {
   /** Throws what a busy cluster may answer to any call. */
   refuse(): never {
     this.#tell("overload", "finds the cluster overloaded");
-    throw new QuorateError("OVERLOADED", "not-applied", TOO_BUSY);
+    throw new QuorateError("OVERLOADED", TOO_BUSY, { outcome: "not-applied" });
   }
 
   killNode(node: VirtualNode, ms: number): void {

@@ -72,7 +72,7 @@ function findStarted(hosts: HostFaults, name: string): ClientMachine {
   const machine = hosts.findMachine(name);
   if (machine !== null) return machine;
   const message = `faults.process: "${name}" starts only after begin. Cause its faults in a client, or in a main function.`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 /** Each fault hits the life that the process has at that time. */

@@ -71,7 +71,9 @@ export class ShortHistory {
   checkCallOfInvariant(call: WatchedCall): void {
     if (!this.#isJudging || !this.#hasDroppedPastOf(call)) return;
     this.#isMissed = true;
-    throw new QuorateError("COMPACTED", "not-applied", "The simulator has dropped the history in this run.");
+    throw new QuorateError("COMPACTED", "The simulator has dropped the history in this run.", {
+      outcome: "not-applied",
+    });
   }
 
   /** Returns the verdict of an invariant, or null if it has needed the dropped history. */

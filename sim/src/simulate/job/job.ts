@@ -47,7 +47,7 @@ export class Job {
       const message =
         "simulate: the file of quorate simulate has started this process, which cannot take part in the search. " +
         "Pass the file that calls simulate() itself, or let the test runner start no worker process";
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
     }
     const number = this.#lines.push(line);
     const count = this.#lines.filter((other) => other === line).length;
@@ -61,7 +61,7 @@ export class Job {
     const { release, replayFile } = this.#settings;
     if (release !== RELEASE) {
       const message = `the file imports Quorate ${RELEASE}, but this command is of ${release}. Run "npx quorate" in the file's project`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
     }
     const call = { options: compile((text) => void ask("print", text)), number };
     if (replayFile !== undefined) return replay(call, replayFile);

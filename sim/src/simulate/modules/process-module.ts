@@ -62,7 +62,7 @@ function mainOfEntry(
   const folder = typeof cwd === "string" ? resolve(cwd) : fileURLToPath(cwd.href);
   if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) {
     const message = `simulate: the cwd of the process "${name}" must be a folder, but there is none at ${folder}.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   const launch = { args, cwd: realpathSync(folder) };
   return () => runEntry(sources, source, launch);
@@ -76,7 +76,7 @@ export function mainOfModule(sources: Sources, name: string, url: URL): (tools: 
     const { default: main } = await new Registry(sources, view, { replacements }).import(source, false);
     if (typeof main !== "function") {
       const message = `simulate: the default export of ${source.path} must be the function main(tools) of the process "${name}". ${USE_ENTRY}`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message, { file: url.href });
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { file: url.href } });
     }
     await (main as (tools: unknown) => unknown)(tools);
   };

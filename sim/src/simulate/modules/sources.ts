@@ -73,7 +73,7 @@ export class Sources {
   prepare(name: string, url: URL, needsMain: boolean = true): Source {
     const refuse = (why: string, cause?: unknown): QuorateError => {
       const message = `simulate: the process "${name}" cannot be loaded: ${why}`;
-      return new QuorateError("BAD_OPTION", "not-applied", message, { file: url.href }, null, cause);
+      return new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { file: url.href }, cause });
     };
     if (url.protocol !== "file:") throw refuse(`${url.href} is not the URL of a file.`);
     const path = fileURLToPath(url);

@@ -76,7 +76,9 @@ export function withVirtualPlatform<T>(
   warnings: Set<string>,
 ): Promise<T> {
   if (findContext() !== undefined)
-    throw new QuorateError("BAD_OPTION", "not-applied", "simulate cannot be called within a simulated run.");
+    throw new QuorateError("BAD_OPTION", "simulate cannot be called within a simulated run.", {
+      outcome: "not-applied",
+    });
   const turn = lastTurn.then(async () => {
     const run: RunScope = {
       isOver: false,

@@ -52,7 +52,7 @@ function findRun(saved: SavedRun): ApplicationRun {
     const message =
       "simulate: this saved run cannot be replayed, because simulate({ machine }) of Quorate 0.8.0 or earlier, or " +
       "npm run sim, has found it. Leave out the option replay to search anew, or replay it with the program and release that saved it.";
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   // This serves old saved runs: those without `aimed` have other ids for their calls.
   return run.aimed === undefined ? { ...run, calls: null } : run;

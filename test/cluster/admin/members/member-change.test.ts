@@ -30,7 +30,8 @@ class ForgetfulCluster {
 
   status(endpoint: string): Promise<ReplicaReport> {
     const { role: roleOf3, applied } = this.#reported[this.requests.length] ?? this.#reported.at(-1)!;
-    if (roleOf3 === "silent") return Promise.reject(new QuorateError("DEADLINE", "not-applied", "no answer"));
+    if (roleOf3 === "silent")
+      return Promise.reject(new QuorateError("DEADLINE", "no answer", { outcome: "not-applied" }));
     const node = Number(endpoint);
     const role = node === 1 ? "leader" : node === 2 ? "follower" : roleOf3;
     const voters = roleOf3 === "follower" ? "1 2 3" : "1 2";
@@ -39,7 +40,8 @@ class ForgetfulCluster {
   }
 
   changeMembers(endpoint: string, change: MemberChange): Promise<void> {
-    if (endpoint !== "1") return Promise.reject(new QuorateError("NO_LEADER", "not-applied", "ask node 1"));
+    if (endpoint !== "1")
+      return Promise.reject(new QuorateError("NO_LEADER", "ask node 1", { outcome: "not-applied" }));
     this.requests.push(change);
     return Promise.resolve();
   }
@@ -108,8 +110,9 @@ test("`member remove` succeeds if a busy leader has carried out the request with
   const carryOut = cluster.changeMembers.bind(cluster);
   cluster.changeMembers = async (endpoint, change) => {
     await carryOut(endpoint, change);
-    if (cluster.requests.length > 1) throw new QuorateError("BAD_OPTION", "not-applied", "node 3 is not a member");
-    throw new QuorateError("DEADLINE", "unknown", "no answer", { endpoint });
+    if (cluster.requests.length > 1)
+      throw new QuorateError("BAD_OPTION", "node 3 is not a member", { outcome: "not-applied" });
+    throw new QuorateError("DEADLINE", "no answer", { outcome: "unknown", detail: { endpoint } });
   };
   const reports = await completeChange(cluster, { action: "remove", node: 3, force: false }, TASK);
   assert.equal(reports.get(3)?.role, "removed");

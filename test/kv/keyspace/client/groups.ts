@@ -157,6 +157,6 @@ export class Groups {
       if (events.length === 0) await new Promise<void>((resolve) => (onWake = resolve));
       for (const event of events) yield { bytes: codecs.event.encode(event) };
     }
-    throw new QuorateError("ABORTED", "not-applied", "the signal fired");
+    throw new QuorateError("ABORTED", "the signal fired", { outcome: "not-applied" });
   }
 }

@@ -31,7 +31,7 @@ test("a deleteRange that fails in a later group says how many keys it has delete
     ["not-applied", "applied"],
     ["unknown", "unknown"],
   ]) {
-    const error = new QuorateError("DEADLINE", outcome, "too slow");
+    const error = new QuorateError("DEADLINE", "too slow", { outcome });
     await assert.rejects(deleteFailing("call 3", error), { code: "DEADLINE", outcome: overall, detail: { count: 2 } });
     await assert.rejects(deleteFailing("call 2", error), (thrown) => thrown === error);
   }

@@ -71,7 +71,7 @@ it("a request that has its result is not refused afterwards", () => {
   const { answers, replies, told, tell } = made();
   const pending = replies.add({ session: 3, number: 1 }, 0, "m", BYTES, tell("once"));
   replies.settle(pending.request, settlement());
-  replies.refuse(pending, new QuorateError("NO_LEADER", "unknown", ""));
+  replies.refuse(pending, new QuorateError("NO_LEADER", "", { outcome: "unknown" }));
   answers.flush();
   assert.deepEqual([told, replies.count], [["once"], 0]);
 });

@@ -34,6 +34,6 @@ test("each request for a snapshot is answered once, by a recent enough snapshot 
   assert.deepEqual([answerAt(5_000), requests.hasWaiting], [["20: 20"], false]);
 
   add(30);
-  requests.refuseAll(new QuorateError("DISK_FULL", "not-applied", "the checkpoint has failed"));
+  requests.refuseAll(new QuorateError("DISK_FULL", "the checkpoint has failed", { outcome: "not-applied" }));
   assert.deepEqual([answerAt(6_000), requests.hasWaiting], [["30: DISK_FULL"], false]);
 });

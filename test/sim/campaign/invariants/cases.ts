@@ -1139,7 +1139,7 @@ export const CASES: readonly Case[] = [
     },
     broken: (scene) =>
       scene.checks.failed(
-        new QuorateError("DEADLINE", "not-applied", "late", {}, { session: 7, number: 1 }),
+        new QuorateError("DEADLINE", "late", { outcome: "not-applied", request: { session: 7, number: 1 } }),
         "put of key-1",
       ),
     witness: /request 7:1 was applied at revision 9, but put of key-1 failed with DEADLINE, outcome not-applied/,
@@ -1340,10 +1340,11 @@ export const CASES: readonly Case[] = [
     before: (scene) => {
       scene.tell.callInvoked(1025, 1, "call", "kv", null, NO_BYTES, GROUP);
       scene.tell.calmed([1, 2, 3]);
-      scene.tell.callFailed(1025, 1, new QuorateError("DEADLINE", "unknown", "it began before"), GROUP);
+      scene.tell.callFailed(1025, 1, new QuorateError("DEADLINE", "it began before", { outcome: "unknown" }), GROUP);
       scene.tell.callInvoked(1025, 2, "call", "kv", null, NO_BYTES, GROUP);
     },
-    broken: (scene) => scene.tell.callFailed(1025, 2, new QuorateError("DEADLINE", "unknown", "no answer"), GROUP),
+    broken: (scene) =>
+      scene.tell.callFailed(1025, 2, new QuorateError("DEADLINE", "no answer", { outcome: "unknown" }), GROUP),
     witness: /a call of kv by client 1025 failed with DEADLINE, though nothing disturbs the cluster/,
   },
   {

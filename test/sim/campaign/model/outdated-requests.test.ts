@@ -38,7 +38,7 @@ function repeatRequest(slot: number, answer: Error | null): { violations: readon
 }
 
 test("a group violates G10 if it accepts a change that was planned on earlier members", () => {
-  const refusal = new QuorateError("BAD_OPTION", "not-applied", "the members have changed");
+  const refusal = new QuorateError("BAD_OPTION", "the members have changed", { outcome: "not-applied" });
   assert.deepEqual(repeatRequest(9, refusal), { violations: [], requests: 1 });
   assert.deepEqual(repeatRequest(9, null), {
     violations: [

@@ -161,7 +161,11 @@ function explain(error: QuorateError, file: string, { counts, pending }: RecordW
     written > 0 || isDoubtful ? "No later one was. It is safe to import the file again" : "Nothing was imported",
   ];
   const outcome = isDoubtful ? "unknown" : written > 0 ? "applied" : "not-applied";
-  return new QuorateError(error.code, outcome, sentences.join(". "), { ...error.detail, ...counts }, null, error);
+  return new QuorateError(error.code, sentences.join(". "), {
+    outcome,
+    detail: { ...error.detail, ...counts },
+    cause: error,
+  });
 }
 
 /** Returns the types of the fields of the first records. */

@@ -91,7 +91,7 @@ export function lastMigrationOf({ migrations = {} }: UntypedTable): string {
 }
 
 export function badOption(message: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", message);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 async function findInApp(file: string, table: string): Promise<UntypedTable> {

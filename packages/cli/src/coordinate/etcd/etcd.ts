@@ -133,7 +133,7 @@ async function exportTo(url: string, options: EtcdOptions): Promise<void> {
   }).catch((error: unknown) => {
     if (!(error instanceof EtcdError)) throw error;
     const message = `the export to ${url} has failed: ${error.message}. To continue it, run the command with --overwrite`;
-    throw new QuorateError("ABORTED", "unknown", message, {}, null, error);
+    throw new QuorateError("ABORTED", message, { outcome: "unknown", cause: error });
   });
   if (written.length > 0) {
     process.exitCode = 1;
@@ -208,9 +208,9 @@ function explain(error: unknown, url: string, keys: number, mayHaveSwitched: boo
     : "It is safe to run the command again";
   const message = `${failure.message.replace(/\.$/, "")}. ${keys} keys were copied. ${advice}`;
   const outcome = failure.outcome === "not-applied" && keys > 0 ? "applied" : failure.outcome;
-  return new QuorateError(failure.code, outcome, message, { keys }, null, error);
+  return new QuorateError(failure.code, message, { outcome, detail: { keys }, cause: error });
 }
 
 function badOption(message: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", message);
+  return new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }

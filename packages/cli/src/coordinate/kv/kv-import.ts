@@ -315,13 +315,10 @@ class KeyWriter {
       ...(unknownKeys > 0 ? [`${unknownKeys} keys may have been imported. It is safe to import the file again`] : []),
     ];
     const outcome = unknownKeys > 0 ? "unknown" : this.keys > this.kept ? "applied" : "not-applied";
-    return new QuorateError(
-      error.code,
+    return new QuorateError(error.code, sentences.join(". "), {
       outcome,
-      sentences.join(". "),
-      { ...error.detail, keys: this.keys - this.kept },
-      null,
-      error,
-    );
+      detail: { ...error.detail, keys: this.keys - this.kept },
+      cause: error,
+    });
   }
 }

@@ -32,7 +32,7 @@ export function withStoreOptions(command: Command): Command {
         (option) => NEED_KEYSPACE.includes(option.name()) && given[option.attributeName()] !== undefined,
       );
       if (given["keyspace"] === undefined && flag !== undefined)
-        throw new QuorateError("BAD_OPTION", "not-applied", `${flag.long} needs --keyspace`);
+        throw new QuorateError("BAD_OPTION", `${flag.long} needs --keyspace`, { outcome: "not-applied" });
     });
 }
 

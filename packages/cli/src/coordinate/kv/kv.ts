@@ -270,7 +270,7 @@ async function watch(first: string, rest: readonly string[], options: WatchOptio
 async function del(given: string | undefined, options: DeleteOptions): Promise<void> {
   const { json, prefix, all } = options;
   if (all === (given !== undefined))
-    throw new QuorateError("BAD_OPTION", "not-applied", "give either a key, or --all to delete all keys");
+    throw new QuorateError("BAD_OPTION", "give either a key, or --all to delete all keys", { outcome: "not-applied" });
   const key = given ?? "";
   if (!prefix && !all) {
     const { deleted, revision: rev } = await withStore(options, (kv) => kv.delete(key, timeoutOf(options)));
@@ -307,11 +307,9 @@ function parseExpectedState({ was, wasAbsent, wasRev }: CasOptions): ExpectedSta
   if (was !== undefined) return was;
   if (wasRev !== undefined) return { modRevision: wasRev };
   if (wasAbsent === true) return null;
-  throw new QuorateError(
-    "BAD_OPTION",
-    "not-applied",
-    "an expected state is missing: give --was, --was-absent or --was-rev",
-  );
+  throw new QuorateError("BAD_OPTION", "an expected state is missing: give --was, --was-absent or --was-rev", {
+    outcome: "not-applied",
+  });
 }
 
 async function transact(file: string, options: StoreOptions): Promise<void> {

@@ -76,13 +76,13 @@ async function termsOf(options: LeaseAcquireOptions): Promise<LeaseRequest["term
   const { ttl, delay, owner } = options;
   if (options.requestId === undefined && isStdoutClosed()) {
     const message = `standard output is closed, so nobody would learn the id of the lease. Capture the output, or pass --request-id`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   const requestId = options.requestId === undefined ? crypto.randomUUID() : await readSecret(options.requestId);
   if (LEASE_RULES.requestId(requestId) !== "") {
     const message =
       "--request-id is not a UUID. Draw a new random one for each attempt to do the work, as uuidgen does";
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   const value = owner === undefined ? {} : { value: new TextEncoder().encode(owner) };
   return { ...modeOf(options), ...value, ttlMs: ttl, delayMs: delay, requestId };
@@ -133,7 +133,7 @@ function printLease({ id, token, names, validMs }: Lease, { json }: CommonOption
     writeFileSync(STDOUT, `${line}\n`);
   } catch (cause) {
     const message = `the id of the lease cannot be printed: ${(cause as Error).message}. Capture the output, and acquire again`;
-    throw new QuorateError("NOT_WRITABLE", "not-applied", message, {}, null, cause);
+    throw new QuorateError("NOT_WRITABLE", message, { outcome: "not-applied", cause });
   }
 }
 
@@ -164,9 +164,9 @@ function leftLeaseError({ names, terms }: LeaseRequest, cause: unknown, options:
   const flag = options.requestId === undefined ? `--request-id ${terms.requestId}` : "the same --request-id";
   const message = `no id was printed, but a lease of ${lock} may exist for up to ${showDuration(terms.ttlMs)}. To get its id, repeat the command with ${flag}`;
   const code = cause instanceof QuorateError ? cause.code : "ABORTED";
-  return new QuorateError(code, "unknown", message, { lock }, null, cause, null);
+  return new QuorateError(code, message, { outcome: "unknown", detail: { lock }, cause, reason: null });
 }
 
 function busyError(message: string): QuorateError {
-  return new QuorateError("DEADLINE", "not-applied", message, {}, null, undefined, "lock-busy");
+  return new QuorateError("DEADLINE", message, { outcome: "not-applied", reason: "lock-busy" });
 }

@@ -147,7 +147,7 @@ function addRelease(command: Command): void {
 }
 
 function refuse(message: string): never {
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 function durationBetween(minMs: number, maxMs: number): (text: string) => number {

@@ -88,7 +88,7 @@ async function readId({ id }: LeaseIdOptions, advice: string): Promise<string> {
   const given = id === undefined ? (process.env[ID_VARIABLE] ?? "").trim() : await readSecret(id);
   if (given === "") {
     const message = `the id of the lease is missing. Set ${ID_VARIABLE} as quorate lock acquire has printed it, or pass --id${advice}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   // Throws for anything but an id, before a connection is opened.
   decodeLeaseId(given);

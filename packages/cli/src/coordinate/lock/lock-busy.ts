@@ -10,7 +10,7 @@ import type { CallOptions } from "@quorate/machine";
  */
 export async function describeBusy(lock: LockClient, names: readonly string[], options: CallOptions): Promise<string> {
   const listings = await Promise.all(names.map((name) => lock.describe(name, options))).catch((error: unknown) => {
-    throw new QuorateError("NO_LEADER", "not-applied", (error as Error).message);
+    throw new QuorateError("NO_LEADER", (error as Error).message, { outcome: "not-applied" });
   });
   const held = listings.filter(({ occupantCount }) => occupantCount > 0);
   if (held.length === 0) return `${names.join(", ")} is busy: other clients wait for it`;

@@ -46,5 +46,5 @@ async function loadReducer(file: string, machine: string): Promise<ExtendedDefin
   if (found.length === 1 && definition!.reducer !== undefined && definition!.positions === undefined)
     return definition!;
   const message = `${file} must export one machine "${machine}" that fromReducer has made and that is not keyed. It exports: ${definitions.map(({ name }) => name).join(", ")}`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { file } });
 }

@@ -70,14 +70,14 @@ function withMachine<T>(
     const description = await reader.describe(machine);
     if (description.kind !== "keyed") return work({ quorate, reader, description });
     const message = `machine "${machine}" is keyed: it has a state for each room. Use: quorate room ${instead}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { machine });
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
   });
 }
 
 function requireReducer({ machine, kind }: MachineDescription): void {
   if (kind === "reducer") return;
   const message = `machine "${machine}" is hand-written, so only its own code knows its encodings. Use q.machine(…) in a program`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message, { machine });
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
 }
 
 /** All reducers encode alike, and the log finds the version that a command needs. */
@@ -135,11 +135,9 @@ async function call(machine: string, first: string, second: string | undefined, 
 async function exportTo(machine: string, file: string, options: ExportOptions): Promise<void> {
   const { backup, machine: code } = options;
   if (backup === undefined && code !== undefined)
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      "--machine needs --backup. Make one: quorate snapshot save FILE",
-    );
+    throw new QuorateError("BAD_OPTION", "--machine needs --backup. Make one: quorate snapshot save FILE", {
+      outcome: "not-applied",
+    });
   const { exportState, readBackup } = await import("./export-state.ts");
   const readCluster = ({ reader, description }: Target): ReturnType<typeof readBackup> => {
     requireReducer(description);

@@ -12,7 +12,10 @@ export async function parseMessage(
 ): Promise<unknown> {
   const [names, plural] = kind === "command" ? [commands, "commands"] : [queries, "queries"];
   const refuse = (why: string): never => {
-    throw new QuorateError("BAD_OPTION", "not-applied", `machine "${machine}" ${why}`, { machine });
+    throw new QuorateError("BAD_OPTION", `machine "${machine}" ${why}`, {
+      outcome: "not-applied",
+      detail: { machine },
+    });
   };
   if (kind === "query" && !answersQueries)
     refuse(`has no queries. For its state, run: quorate machine read ${machine}`);
@@ -43,7 +46,10 @@ async function parseValue(what: string, text: string): Promise<unknown> {
   try {
     return fromTaggedJson(json, MACHINE_TAGS);
   } catch (cause) {
-    throw new QuorateError("BAD_OPTION", "not-applied", `the ${what} is invalid: ${reasonOf(cause)}`, {}, null, cause);
+    throw new QuorateError("BAD_OPTION", `the ${what} is invalid: ${reasonOf(cause)}`, {
+      outcome: "not-applied",
+      cause,
+    });
   }
 }
 

@@ -87,16 +87,16 @@ export function parsePeers(text: string): ReadonlyMap<number, string> {
   for (const part of splitList(text)) {
     const match = /^(\d+)\s*=\s*(\S+)$/.exec(part);
     if (match === null)
-      throw new QuorateError("BAD_OPTION", "not-applied", `"${part}" is not id=host:port, as in 1=127.0.0.1:7401`);
+      throw new QuorateError("BAD_OPTION", `"${part}" is not id=host:port, as in 1=127.0.0.1:7401`, {
+        outcome: "not-applied",
+      });
     if (peers.has(Number(match[1])))
-      throw new QuorateError(
-        "BAD_OPTION",
-        "not-applied",
-        `node ${match[1]} is twice in the peers: give each node its own id`,
-      );
+      throw new QuorateError("BAD_OPTION", `node ${match[1]} is twice in the peers: give each node its own id`, {
+        outcome: "not-applied",
+      });
     peers.set(Number(match[1]), match[2]!);
   }
-  if (peers.size === 0) throw new QuorateError("BAD_OPTION", "not-applied", "the list of peers is empty");
+  if (peers.size === 0) throw new QuorateError("BAD_OPTION", "the list of peers is empty", { outcome: "not-applied" });
   return peers;
 }
 
@@ -109,7 +109,9 @@ function parseLimits(text: string, earlierLimits: Readonly<Record<string, number
   for (const part of splitList(text)) {
     const match = /^(\w+)\s*=\s*(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?|Infinity)$/.exec(part);
     if (match === null)
-      throw new QuorateError("BAD_OPTION", "not-applied", `"${part}" is not name=number, as in memoryBytesMax=2e9`);
+      throw new QuorateError("BAD_OPTION", `"${part}" is not name=number, as in memoryBytesMax=2e9`, {
+        outcome: "not-applied",
+      });
     limits[match[1]!] = Number(match[2]);
   }
   return limits;
@@ -284,7 +286,7 @@ function surviveRejections(log: (event: NodeEvent) => void): void {
     if (performance.now() - loggedMs < REJECTION_LOG_INTERVAL_MS) return;
     loggedMs = performance.now();
     const message = `a promise was rejected and not handled: ${describeThrown(cause)}. A state machine must not call async functions`;
-    log({ kind: "error", error: new QuorateError("MACHINE_FAULT", "unknown", message, {}, null, cause) });
+    log({ kind: "error", error: new QuorateError("MACHINE_FAULT", message, { outcome: "unknown", cause }) });
   });
 }
 
@@ -295,7 +297,7 @@ function nodeOptions(options: ServeOptions): NodeOptions {
   // With peers, such a node still votes. With `createNode`, the program can use its replica.
   if (limit["connectionsPerAddressMax"] === 0 && peers.size === 1 && !join) {
     const message = "limit connectionsPerAddressMax: with 0, nothing can reach a node without peers. Give 1 or more";
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   return {
     cluster,

@@ -30,7 +30,7 @@ export async function completeOptions(command: Command, required: readonly strin
     if (text !== "") command.setOptionValueWithSource(option.attributeName(), parseVariable(option, text), "env");
     else if (GUARDS.includes(option.attributeName())) {
       const message = `${environmentVariable(option)} is empty. Set it to a path, or unset it to run without --${option.name()}`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message);
+      throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
     }
   }
   const file = command.getOptionValue(CONFIG_OPTION) as string | undefined;
@@ -64,6 +64,6 @@ function parseVariable(option: Option, text: string): unknown {
     return parseSetting(option, text);
   } catch (error) {
     const message = `${environmentVariable(option)} is ${JSON.stringify(text)}: ${(error as Error).message}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
 }

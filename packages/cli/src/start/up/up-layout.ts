@@ -88,7 +88,9 @@ function addressesOf(flag: string, ports: readonly number[] | undefined, firstPo
   const usualPorts = Array.from({ length: count }, (_, index) => firstPort + index);
   if (ports !== undefined && ports.length !== count) {
     const wanted = `${count} different ports such as ${usualPorts.join(",")}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", `${flag} ${ports.join(",")} is not a list of ${wanted}`);
+    throw new QuorateError("BAD_OPTION", `${flag} ${ports.join(",")} is not a list of ${wanted}`, {
+      outcome: "not-applied",
+    });
   }
   return (ports ?? usualPorts).map((port) => `127.0.0.1:${port}`);
 }

@@ -60,7 +60,7 @@ function parseRtt(text: string): number {
 export function checkSiteOptions(options: UpSiteOptions): void {
   const { sites, standby, leaders = [] } = options;
   const refuse = (why: string): never => {
-    throw new QuorateError("BAD_OPTION", "not-applied", why);
+    throw new QuorateError("BAD_OPTION", why, { outcome: "not-applied" });
   };
   for (const name of ["rtt", "replicas", "leaders", "standby"] as const)
     if (sites === undefined && options[name] !== undefined)
@@ -87,7 +87,9 @@ export async function setUpSites(quorate: Quorate, cluster: UpCluster, options: 
     );
     if (missing.length === 0) break;
     if (performance.now() > endMs)
-      throw new QuorateError("DEADLINE", "not-applied", `${nameNodes(missing.map(({ id }) => id))} registered no site`);
+      throw new QuorateError("DEADLINE", `${nameNodes(missing.map(({ id }) => id))} registered no site`, {
+        outcome: "not-applied",
+      });
   }
   const { replicas, leaders, standby, mode = MODE_DEFAULT } = options;
   const change = { ...(replicas === undefined ? {} : { replicas }), ...(leaders === undefined ? {} : { leaders }) };

@@ -86,7 +86,9 @@ export function addUp(program: Command): void {
 
 function parseApp(text: string): string {
   if (existsSync(parsePath(text))) return parsePath(text);
-  throw new QuorateError("BAD_OPTION", "not-applied", `--app ${text} does not exist. To write one, run: quorate init`);
+  throw new QuorateError("BAD_OPTION", `--app ${text} does not exist. To write one, run: quorate init`, {
+    outcome: "not-applied",
+  });
 }
 
 function parseZones(text: string): string[] {
@@ -96,7 +98,9 @@ function parseZones(text: string): string[] {
     .split(",")
     .map((zone) => zone.trim());
   if (zones.length === 3) return zones;
-  throw new QuorateError("BAD_OPTION", "not-applied", `--zones ${text} is not a list of three names such as a,b,c`);
+  throw new QuorateError("BAD_OPTION", `--zones ${text} is not a list of three names such as a,b,c`, {
+    outcome: "not-applied",
+  });
 }
 
 function parsePorts(flag: string, text: string): number[] {
@@ -104,11 +108,9 @@ function parsePorts(flag: string, text: string): number[] {
   const isInvalid =
     new Set(ports).size !== ports.length || ports.some((port) => !Number.isInteger(port) || port < 1 || port > 65_535);
   if (isInvalid)
-    throw new QuorateError(
-      "BAD_OPTION",
-      "not-applied",
-      `${flag} ${text} is not a list of different ports such as 7401,7402,7403`,
-    );
+    throw new QuorateError("BAD_OPTION", `${flag} ${text} is not a list of different ports such as 7401,7402,7403`, {
+      outcome: "not-applied",
+    });
   return ports;
 }
 
@@ -128,7 +130,7 @@ async function refuseForeignFolders(data: string, { nodes }: UpLayout): Promise<
     if (cluster === LOCAL_CLUSTER && !hasOtherSize) continue;
     const owner = cluster === LOCAL_CLUSTER ? `a cluster of ${members.length} nodes` : `cluster ${cluster}`;
     const message = `${folder} belongs to node ${node} of ${owner}. Choose another folder with --data`;
-    throw new QuorateError("WRONG_CLUSTER", "not-applied", message);
+    throw new QuorateError("WRONG_CLUSTER", message, { outcome: "not-applied" });
   }
 }
 
@@ -138,7 +140,9 @@ async function up(options: UpOptions): Promise<void> {
   checkSiteOptions(options);
   const layout = layoutOf(options);
   if (without !== undefined && (without > layout.nodes.length || layout.nodes.length === 1))
-    throw new QuorateError("BAD_OPTION", "not-applied", `--without ${without} must name one of several nodes`);
+    throw new QuorateError("BAD_OPTION", `--without ${without} must name one of several nodes`, {
+      outcome: "not-applied",
+    });
   await refuseForeignFolders(data, layout);
   const needs = await findNeeds(data, options);
   const budget = await planBudget(data, layout, options.diskBudget);

@@ -130,7 +130,7 @@ function checkFile(file: string): void {
   } catch (error) {
     why = reasonOf(error);
   }
-  throw new QuorateError("BAD_OPTION", "not-applied", `${file} cannot be read: ${why}`, { file });
+  throw new QuorateError("BAD_OPTION", `${file} cannot be read: ${why}`, { outcome: "not-applied", detail: { file } });
 }
 
 /** Fails now, and not at the first failure of a long search. Leaves no empty folder. */
@@ -141,6 +141,6 @@ function checkFolder(folder: string): void {
     if (created !== undefined) rmSync(created, { recursive: true });
   } catch (cause) {
     const message = `failures cannot be saved in ${folder}: ${reasonOf(cause)}. Choose another folder with --out`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { folder }, null, cause);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { folder }, cause });
   }
 }

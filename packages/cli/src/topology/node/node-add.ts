@@ -38,7 +38,7 @@ export function addNodeToCluster(node: number, options: CommonOptions): Promise<
       if (missing === "" && !addition.hasChanged) return `node ${node} is a member already: nothing was changed`;
       if (missing === "") return `node ${node} was added. ${showForecast(addition.forecast)}`;
       if (performance.now() > endMs)
-        throw new QuorateError("DEADLINE", "unknown", `node ${node} was not added yet: ${missing}`);
+        throw new QuorateError("DEADLINE", `node ${node} was not added yet: ${missing}`, { outcome: "unknown" });
       await delay(POLL_MS);
     }
   });
@@ -88,7 +88,8 @@ class NodeAddition {
       return "it cannot vote in the main group before it has all data. To continue to wait, run the command again";
     if (entry.state !== "up") await changeNodeState(this.#quorate, node, "up", timeoutOf(this.#options));
     const lack = findMissingMachine(view, node);
-    if (lack !== null) throw new QuorateError(lack.code, "applied", `node ${node} is a member. ${lack.message}`);
+    if (lack !== null)
+      throw new QuorateError(lack.code, `node ${node} is a member. ${lack.message}`, { outcome: "applied" });
     if (this.hasChanged) this.forecast = await readForecast(node, { catalog, view, groups }, ask);
     return "";
   }

@@ -28,14 +28,14 @@ export function drainNode(node: number, options: CommonOptions): Promise<string>
     const before = await readClusterView(quorate, timeoutOf(options));
     let verdict = judgeRestart(await readSituation(quorate, before), before.groups, node);
     if (verdict.when === "never")
-      throw new QuorateError("BAD_OPTION", "not-applied", `node ${node} was not drained. ${verdict.text}`);
+      throw new QuorateError("BAD_OPTION", `node ${node} was not drained. ${verdict.text}`, { outcome: "not-applied" });
     await changeNodeState(quorate, node, "drained", timeoutOf(options));
     let [total, wasDone] = [0, false];
     await waitForChange(quorate, options, `draining node ${node}`, async (cluster) => {
       const { state } = findNode(cluster.catalog, node);
       if (state !== "drained") {
         const message = `node ${node} is no longer drained: its state is ${state}. A restart of the node ends the drain, and so do quorate node add and remove`;
-        throw new QuorateError("ABORTED", "unknown", message);
+        throw new QuorateError("ABORTED", message, { outcome: "unknown" });
       }
       if (cluster.groups.length === 0) return { share: 0, text: "no node has reported its groups in time" };
       const led = findLedGroups(cluster.groups, node);

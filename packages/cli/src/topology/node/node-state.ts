@@ -44,7 +44,7 @@ export async function waitForChange(
       }
       if (performance.now() > endMs) {
         const message = `${what} has begun and will continue, but is not complete: ${last}`;
-        throw new QuorateError("DEADLINE", "unknown", message);
+        throw new QuorateError("DEADLINE", message, { outcome: "unknown" });
       }
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }

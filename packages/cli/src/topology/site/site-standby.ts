@@ -80,7 +80,9 @@ export function standbyChangeOf({
   if (standby === false) {
     // Commander's `conflicts` would also apply to `--standby <site>`.
     if ([primary, mode, arbiter, failoverAfter].every((value) => value === undefined)) return null;
-    throw new QuorateError("BAD_OPTION", "not-applied", "--no-standby cannot be used with other settings of a standby");
+    throw new QuorateError("BAD_OPTION", "--no-standby cannot be used with other settings of a standby", {
+      outcome: "not-applied",
+    });
   }
   const all = { primary, standby, mode, arbiter: arbiter === false ? "" : arbiter, failoverAfterMs: failoverAfter };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
@@ -149,8 +151,11 @@ export function addSiteFailover(command: Command): void {
         const advice = isOpen || losses.length === 0 ? "" : await operator.adviseOnLoss(site, result);
         if (!isOpen && !dryRun) {
           const message = `no failover to site ${site}, because writes may be lost in ${losses.length} of its groups. ${advice}`;
-          throw new QuorateError("BAD_OPTION", "not-applied", message, {
-            groups: losses.map(({ group }) => group).join(", "),
+          throw new QuorateError("BAD_OPTION", message, {
+            outcome: "not-applied",
+            detail: {
+              groups: losses.map(({ group }) => group).join(", "),
+            },
           });
         }
         if (isOpen) await operator.until("the failover", ({ groups }) => !groups["no-leader"]);
@@ -174,7 +179,7 @@ async function waitForReport(quorate: Quorate, options: CommonOptions): Promise<
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     const message = `the failover is open, but keyed groups serve only once they are repaired (${error.message}). Then run: quorate range report`;
-    throw new QuorateError(error.code, "unknown", message);
+    throw new QuorateError(error.code, message, { outcome: "unknown" });
   }
 }
 

@@ -51,7 +51,7 @@ async function requireWrites(quorate: Quorate, cluster: ClusterView, node: numbe
   const situation = forDeparture(await readSituation(quorate, cluster), node);
   const refuse = (what: string): never => {
     const message = `nothing was changed. Without node ${node}, writes would ${what}`;
-    throw passingRefusal(new QuorateError("BAD_OPTION", "not-applied", message));
+    throw passingRefusal(new QuorateError("BAD_OPTION", message, { outcome: "not-applied" }));
   };
   const { stopped, waitingForStandby } = forecastWithout(afterRemoval(situation, node), [node]);
   if (waitingForStandby.includes(MAIN_GROUP))

@@ -92,7 +92,7 @@ export function isDone({ action, node }: MemberChange, reports: ReadonlyMap<numb
 
 function removedError(node: number, task: MemberTask): QuorateError {
   const message = `node ${node} was removed from the main group before it could vote. To add it again, ${adviseRepeat(task)}`;
-  return new QuorateError("ABORTED", "unknown", message);
+  return new QuorateError("ABORTED", message, { outcome: "unknown" });
 }
 
 function timeoutError({ action, node }: MemberChange, hasBegun: boolean, why: string, task: MemberTask): QuorateError {
@@ -100,5 +100,5 @@ function timeoutError({ action, node }: MemberChange, hasBegun: boolean, why: st
   const message = hasBegun
     ? `the change (${action} ${node}) has begun, but is not complete.${reason} To continue, ${adviseRepeat(task)}`
     : `the change (${action} ${node}) could not begin. ${why === "" ? "There is no leader: see quorate status" : why}`;
-  return new QuorateError("DEADLINE", hasBegun ? "unknown" : "not-applied", message);
+  return new QuorateError("DEADLINE", message, { outcome: hasBegun ? "unknown" : "not-applied" });
 }

@@ -109,8 +109,8 @@ class MemberCalls implements ClusterMembers {
     if (chosen !== undefined) return chosen.node;
     throw new QuorateError(
       "NO_REPLICA",
-      "not-applied",
       `node ${self} cannot hand over, because no other voter answers. Start or add one first`,
+      { outcome: "not-applied" },
     );
   }
 
@@ -168,11 +168,11 @@ class MemberCalls implements ClusterMembers {
       if (ended.aborted)
         return new QuorateError(
           "CLOSED",
-          outcome,
           `members.${call} has ended, because node ${self} has stopped. Call again on another node`,
+          { outcome },
         );
       const what = code === "ABORTED" ? "was aborted" : `is not complete after ${timeoutMs} ms`;
-      return new QuorateError(code, outcome, `members.${call} ${what}${obstacle}. To continue, call again`);
+      return new QuorateError(code, `members.${call} ${what}${obstacle}. To continue, call again`, { outcome });
     };
     if (ended.aborted || signal?.aborted === true) throw errorOf("ABORTED");
     const stop = new AbortController();
@@ -217,7 +217,7 @@ class RequestTracker extends NodeAccess {
       // Only the client's removal makes the keyed groups follow. It cannot ask a node whose address is unknown.
       if (change.action !== "remove") await super.changeMembers(endpoint, change, options);
       else if (endpoint.includes("://")) await this.#quorate.client.changeMembers(endpoint, change, options);
-      else throw new QuorateError("NO_LEADER", "not-applied", `no address of ${endpoint} is known`);
+      else throw new QuorateError("NO_LEADER", `no address of ${endpoint} is known`, { outcome: "not-applied" });
     } catch (error) {
       if (error instanceof QuorateError && error.outcome === "not-applied") this.#unrefusedCount -= 1;
       throw error;
@@ -228,7 +228,7 @@ class RequestTracker extends NodeAccess {
 function createConfirmFewer(allowFewer: boolean): (fewer: string, saferStep?: string) => void {
   return (fewer, saferStep = "Add another node first") => {
     const message = `nothing was changed. ${fewer}. ${saferStep}, or confirm with { allowFewer: true }`;
-    if (!allowFewer) throw new QuorateError("BAD_OPTION", "not-applied", message);
+    if (!allowFewer) throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   };
 }
 

@@ -29,7 +29,9 @@ export function awaitReports(client: ChangeClient, task: MemberTask): Promise<Re
     throwIfAborted(task);
     const reports = await reportsOf(client, { ...task, timeoutMs });
     if (membersIn(reports).length > 0) return reports;
-    throw new QuorateError("NO_REPLICA", "not-applied", "no node that knows the members answers. See: quorate status");
+    throw new QuorateError("NO_REPLICA", "no node that knows the members answers. See: quorate status", {
+      outcome: "not-applied",
+    });
   });
 }
 

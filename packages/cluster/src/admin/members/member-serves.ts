@@ -42,7 +42,7 @@ export async function untilServes({ client, kv }: Quorate, node: number, task: M
       if (signal.aborted || (await servesBehindPeer())) return;
       if (obstacle === "") throw error;
       const message = `node ${node} runs, but does not serve yet: ${obstacle}. To see more: quorate status`;
-      throw new QuorateError("DEADLINE", "not-applied", message, {}, null, error);
+      throw new QuorateError("DEADLINE", message, { outcome: "not-applied", cause: error });
     }
   };
   const poll = async (): Promise<void> => {

@@ -30,7 +30,8 @@ export function adviseRepeat({ caller }: MemberTask): string {
 }
 
 export function throwIfAborted({ signal }: MemberTask): void {
-  if (signal?.aborted === true) throw new QuorateError("ABORTED", "unknown", "the caller has stopped waiting");
+  if (signal?.aborted === true)
+    throw new QuorateError("ABORTED", "the caller has stopped waiting", { outcome: "unknown" });
 }
 
 export async function untilNextPoll(task: MemberTask): Promise<void> {

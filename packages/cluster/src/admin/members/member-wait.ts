@@ -88,7 +88,7 @@ async function outwait(
     const obstacle = await find(await readClusterView(quorate, limitOf(task)));
     if (obstacle === null) return;
     const what = `${showNote(obstacle)}. To see more: quorate group list`;
-    if (task.clock.nowMs() > endMs) throw new QuorateError("DEADLINE", "not-applied", what);
+    if (task.clock.nowMs() > endMs) throw new QuorateError("DEADLINE", what, { outcome: "not-applied" });
     task.onWaiting?.(what);
     await untilNextPoll(task);
   }

@@ -56,7 +56,7 @@ export function findGroupsToVacate({ catalog, groups }: ClusterView, node: numbe
   if (state === "removed") return null;
   if (state === "leaving") return groupsOn(groups, node).map(({ group }) => group);
   const message = `the removal of node ${node} was cancelled: its state is ${state} again`;
-  throw new QuorateError("ABORTED", "unknown", message);
+  throw new QuorateError("ABORTED", message, { outcome: "unknown" });
 }
 
 /** @throws QuorateError `BAD_OPTION` unless the reports show that the cluster can do without the node. */
@@ -69,7 +69,9 @@ export function requireRemovable(
   const obstacle =
     groups.length === 0 ? "No node has reported its groups in time. Try again." : findRemovalObstacle(view, node);
   if (obstacle !== null) {
-    const error = new QuorateError("BAD_OPTION", "not-applied", `node ${node} cannot be removed. ${obstacle}`);
+    const error = new QuorateError("BAD_OPTION", `node ${node} cannot be removed. ${obstacle}`, {
+      outcome: "not-applied",
+    });
     const isSilent = view.nodes.some(
       (other) => other.node !== node && other.state !== "removed" && other.report === null,
     );
@@ -106,6 +108,8 @@ export async function changeNodeState(
     if (changed === state) return state;
     // The result is null if the node has restarted since this function read the catalog. Try again.
     if (changed !== null)
-      throw new QuorateError("BAD_OPTION", "not-applied", `node ${node} is ${changed}, so it cannot become ${state}`);
+      throw new QuorateError("BAD_OPTION", `node ${node} is ${changed}, so it cannot become ${state}`, {
+        outcome: "not-applied",
+      });
   }
 }

@@ -22,7 +22,7 @@ export class Cursor {
     const isOrdered = marks.every(({ from, end }) => from < end);
     if (isOrdered && marks[0]?.from === span.from && marks.at(-1)!.end === span.end) return new Cursor(marks);
     const message = "watch: the cursor is damaged, or belongs to another range or keyspace. Pass it unchanged.";
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { argument: "cursor" });
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { argument: "cursor" } });
   }
 
   toString(): string {

@@ -30,7 +30,7 @@ export class GroupStreams<State> {
   /** Begins a loop, which must call `end`. Two at once would each miss events. */
   begin(method: string): void {
     if (this.#hasReader)
-      throw new QuorateError("BAD_OPTION", "not-applied", `${method}: another loop reads this watch.`);
+      throw new QuorateError("BAD_OPTION", `${method}: another loop reads this watch.`, { outcome: "not-applied" });
     this.#hasReader = true;
   }
 

@@ -329,7 +329,12 @@ class KeyspaceClient implements Methods {
       if (count === 0 || !(error instanceof QuorateError)) throw error;
       const message = `deleteRange has deleted ${count} keys, and then failed. ${error.message}`;
       const outcome = error.outcome === "unknown" ? "unknown" : "applied";
-      throw new QuorateError(error.code, outcome, message, { ...error.detail, count }, error.request, error);
+      throw new QuorateError(error.code, message, {
+        outcome,
+        detail: { ...error.detail, count },
+        request: error.request,
+        cause: error,
+      });
     }
     return { count, previous: toEntries(previous), more };
   }

@@ -133,7 +133,7 @@ function createView(
       }
       if (value.count <= READ_KEYS_MAX) return { value, checks };
       const message = `A transaction may read ${READ_KEYS_MAX} keys, and the range has more. Set a limit, or use scan.`;
-      throw new QuorateError("TOO_LARGE", "not-applied", message, { keysMax: READ_KEYS_MAX });
+      throw new QuorateError("TOO_LARGE", message, { outcome: "not-applied", detail: { keysMax: READ_KEYS_MAX } });
     });
   return {
     async get(...values) {

@@ -127,17 +127,15 @@ export class Scope {
 }
 
 export function unsupported(what: string, instead: string): QuorateError {
-  return new QuorateError(
-    "BAD_OPTION",
-    "not-applied",
-    `Keyspaces do not support ${what}. ${instead}. Nothing was sent.`,
-  );
+  return new QuorateError("BAD_OPTION", `Keyspaces do not support ${what}. ${instead}. Nothing was sent.`, {
+    outcome: "not-applied",
+  });
 }
 
 /** Returns the error for the reason with which a keyspace has refused a part of a transaction. */
 export function refusalError(reason: string): QuorateError {
   const refusal = parseReason(reason);
   return refusal === null
-    ? new QuorateError("REFUSED", "not-applied", reason, {}, null, undefined, readStoredReason("REFUSED", reason))
+    ? new QuorateError("REFUSED", reason, { outcome: "not-applied", reason: readStoredReason("REFUSED", reason) })
     : toKvError(refusal);
 }

@@ -42,11 +42,9 @@ export class RangesWatch implements KeyspaceWatch {
     this.#options = options;
     const span = spanOfRange(range);
     if (span.from === span.end)
-      throw new QuorateError(
-        "BAD_OPTION",
-        "not-applied",
-        "watch: the range is empty, because its end is not above from.",
-      );
+      throw new QuorateError("BAD_OPTION", "watch: the range is empty, because its end is not above from.", {
+        outcome: "not-applied",
+      });
     this.#cursor = options.cursor === undefined ? null : Cursor.parse(options.cursor, span);
     if (this.#cursor === null) return;
     const isFormer = [...this.#cursor.lowestRevisions()].some(([group, revision]) =>

@@ -94,7 +94,11 @@ export class RecordSender {
       if (isInactiveCommand(error)) return false;
       if (!(error instanceof QuorateError)) throw error;
       if (error.code !== "REFUSED")
-        throw new QuorateError(error.code, "not-applied", error.message, error.detail, null, error);
+        throw new QuorateError(error.code, error.message, {
+          outcome: "not-applied",
+          detail: error.detail,
+          cause: error,
+        });
     }
     return true;
   }

@@ -9,14 +9,12 @@ type Where = Pick<ReplicaContext, "group" | "node">;
 export function callFailed({ group }: Where, failure: CallFailure): QuorateError {
   const step = nameStep({ ...failure.call, group });
   const words = `group ${group}, step ${step}: ${failure.message}. If all replicas fail at it, they skip it. Otherwise this one takes a snapshot from another`;
-  return new QuorateError(
-    failure.code,
-    "unknown",
-    words,
-    { ...failure.detail, group, step },
-    failure.request,
-    failure.cause,
-  );
+  return new QuorateError(failure.code, words, {
+    outcome: "unknown",
+    detail: { ...failure.detail, group, step },
+    request: failure.request,
+    cause: failure.cause,
+  });
 }
 
 /** Creates the report of a machine that has thrown on the leader, before its new version was proposed. */
@@ -24,13 +22,17 @@ export function upgradeUnprepared({ group }: Where, machine: string, version: nu
   const words =
     `group ${group}: machine "${machine}" threw while it prepared version ${version}: ${describeThrown(thrown)}. ` +
     `This node does not activate that version. Correct the machine, and start the nodes with it`;
-  return new QuorateError("UPGRADE_FAILED", "not-applied", words, { group, machine, version }, null, thrown);
+  return new QuorateError("UPGRADE_FAILED", words, {
+    outcome: "not-applied",
+    detail: { group, machine, version },
+    cause: thrown,
+  });
 }
 
 /** Creates the error for the callers of a replica whose peers have got past the call at which it failed. */
 export function takesSnapshot({ group, node }: Where): QuorateError {
   const words = `node ${node} could not apply an entry of group ${group}, and takes a snapshot from a peer: ask another node`;
-  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+  return new QuorateError("NO_LEADER", words, { outcome: "not-applied", detail: { group, leader: 0 } });
 }
 
 /** Creates the error for the operator of a replica that cannot read rows, and for its callers while no peer has them. */
@@ -39,31 +41,39 @@ export function rowsLost({ group, node }: Where, damage: QuorateError): QuorateE
   const words =
     `group ${group} is halted on node ${node}: ${String(file)} cannot be read at offset ${String(offset)}, and its data is not in memory. ` +
     `The replica serves again once a peer has sent a snapshot, or the peers have the rows that it lacks, or the file is readable. If no replica has them, restore a backup. Check the disk of this node`;
-  return new QuorateError("LOG_CORRUPT", "not-applied", words, { group, node, file, offset }, null, damage);
+  return new QuorateError("LOG_CORRUPT", words, {
+    outcome: "not-applied",
+    detail: { group, node, file, offset },
+    cause: damage,
+  });
 }
 
 /** Adds to the error of `rowsLost` why the last attempt at a repair has failed. */
 export function notMended(damage: QuorateError, why: QuorateError): QuorateError {
   const { code, outcome, message, detail } = damage;
-  return new QuorateError(code, outcome, `${message}. The last repair has failed: ${why.message}`, detail, null, why);
+  return new QuorateError(code, `${message}. The last repair has failed: ${why.message}`, {
+    outcome,
+    detail,
+    cause: why,
+  });
 }
 
 /** Creates the error for the callers of a replica that cannot read rows, while a peer may have them. */
 export function replacesRows({ group, node }: Where): QuorateError {
   const words = `node ${node} cannot read data of group ${group} from its disk, and asks its peers for a snapshot or for rows: ask another node`;
-  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+  return new QuorateError("NO_LEADER", words, { outcome: "not-applied", detail: { group, leader: 0 } });
 }
 
 /** Creates the error for the callers of a replica that has lacked descriptors or memory for a read. */
 export function waitsForResources({ group, node }: Where, shortage: QuorateError): QuorateError {
   const words = `node ${node} cannot read data of group ${group} at the moment: ${shortage.message}`;
-  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+  return new QuorateError("NO_LEADER", words, { outcome: "not-applied", detail: { group, leader: 0 } });
 }
 
 /** Creates the error for the callers of a replica whose peers have got ahead while it waits for its disk. */
 export function readsStalled({ group, node }: Where): QuorateError {
   const words = `node ${node} has been waiting for data of group ${group} from its disk for seconds: ask another node`;
-  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+  return new QuorateError("NO_LEADER", words, { outcome: "not-applied", detail: { group, leader: 0 } });
 }
 
 /** A call at which a replica has waited for too long. */
@@ -87,7 +97,7 @@ export function stuckAtCall({ group, node }: Where, call: StuckCall): QuorateErr
   const words =
     `group ${group} is halted on node ${node} at step ${step}: ${what}. ${why}. Start the nodes that are down, remove the cause, or restart ` +
     `with a corrected machine or a larger stack. To give up the step, even if a caller has its result, restart the nodes with --skip-step ${step}`;
-  return new QuorateError(code, "not-applied", words, { group, node, step });
+  return new QuorateError(code, words, { outcome: "not-applied", detail: { group, node, step } });
 }
 
 /** How a replica differs from its peers. */
@@ -132,7 +142,7 @@ export function diverged({ group, node }: Where, difference: Difference, otherNo
       `group ${group} is halted on node ${node}: ${otherNodeJs}, whose results may differ. ` +
       `It takes a snapshot from a replica that agrees with a majority, if there is one. Otherwise start the node with the earlier Node.js, ` +
       `wait until it is ready, stop it with SIGTERM, and start it with the new one. To accept the results of the replay, restart one node with --trust-state ${group}`;
-    return new QuorateError("DIVERGED", "not-applied", refusal, { group, node, slotFrom, slotTo });
+    return new QuorateError("DIVERGED", refusal, { outcome: "not-applied", detail: { group, node, slotFrom, slotTo } });
   }
   const nameTarget = ({ machine, key }: Difference["suspects"][number]): string =>
     `machine "${machine}"${key === "" ? "" : `, key ${JSON.stringify(key)}`}`;
@@ -146,5 +156,8 @@ export function diverged({ group, node }: Where, difference: Difference, otherNo
     `If the group stays halted, restart the node whose state shall count with --trust-state ${group}`;
   const { machine, key } = difference.key === "" ? (suspects[0] ?? difference) : difference;
   const target = { ...(machine === "" ? {} : { machine }), ...(key === "" ? {} : { key }) };
-  return new QuorateError("DIVERGED", "not-applied", words, { group, node, slotFrom, slotTo, ...target });
+  return new QuorateError("DIVERGED", words, {
+    outcome: "not-applied",
+    detail: { group, node, slotFrom, slotTo, ...target },
+  });
 }

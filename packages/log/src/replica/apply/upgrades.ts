@@ -252,7 +252,7 @@ export class Upgrades {
     const { group, node } = this.#context;
     if (lacking.length === 0) {
       const why = `group ${group} cannot activate ${versions}, because "upgrade" has failed. The log of node ${node} says why. Start a corrected release`;
-      return new QuorateError("NOT_ACTIVE", "not-applied", why, { group, versions, nodes: "" });
+      return new QuorateError("NOT_ACTIVE", why, { outcome: "not-applied", detail: { group, versions, nodes: "" } });
     }
     const advice = lacking.includes(node)
       ? `Node ${node} leads, and a leader can only activate versions that it supports`
@@ -260,6 +260,9 @@ export class Upgrades {
     const words =
       `group ${group} cannot activate ${versions}, because ${nameNodes(lacking)} may run an older release. ` +
       `Start the new release there. ${advice}`;
-    return new QuorateError("NOT_ACTIVE", "not-applied", words, { group, versions, nodes: lacking.join(", ") });
+    return new QuorateError("NOT_ACTIVE", words, {
+      outcome: "not-applied",
+      detail: { group, versions, nodes: lacking.join(", ") },
+    });
   }
 }

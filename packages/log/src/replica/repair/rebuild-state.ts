@@ -68,7 +68,7 @@ function explainLack({ group, store }: ReplicaContext, { slotTo }: Rebuild, slot
   if (snapshotSlot < slot && snapshotSlot <= slotTo)
     return logCorrupt(`group ${group}`, 0, `the log lacks slot ${slot}`);
   const message = `group ${group} has got a newer snapshot while its state was rebuilt. The replica tries again`;
-  return new QuorateError("OVERLOADED", "not-applied", message, { group });
+  return new QuorateError("OVERLOADED", message, { outcome: "not-applied", detail: { group } });
 }
 
 /** Applies `entries`, and then continues the replay. */

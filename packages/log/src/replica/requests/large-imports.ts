@@ -18,5 +18,9 @@ export function findImportRefusal(
   const message =
     `the imported room has so many values that it would take about ${bytes} bytes, and the memory of node ${node} allows ${bytesMax} for one command. ` +
     `Give the nodes more memory, or spread the data over several rooms`;
-  return new QuorateError("MEMORY_FULL", "not-applied", message, { group, node, bytes, bytesMax }, request);
+  return new QuorateError("MEMORY_FULL", message, {
+    outcome: "not-applied",
+    detail: { group, node, bytes, bytesMax },
+    request,
+  });
 }

@@ -21,7 +21,7 @@ import type { ReplicaObserver } from "../context/replica-observer.ts";
 import type { GroupStore } from "../../store/group-store.ts";
 
 /** Nobody receives it. */
-const GIVEN_UP = new QuorateError("DEADLINE", "not-applied", "the client has given up this read");
+const GIVEN_UP = new QuorateError("DEADLINE", "the client has given up this read", { outcome: "not-applied" });
 
 interface PendingRead {
   minRevision: number;
@@ -397,5 +397,5 @@ export function queryError(machine: string, thrown: unknown): QuorateError {
   const lack = findUnreadiness(thrown);
   if (lack !== null) return notReadyError(lack, { machine });
   const words = `state machine "${machine}" threw an error for this query: ${reasonOf(thrown)}`;
-  return new QuorateError("BAD_COMMAND", "not-applied", words, { machine }, null, thrown);
+  return new QuorateError("BAD_COMMAND", words, { outcome: "not-applied", detail: { machine }, cause: thrown });
 }

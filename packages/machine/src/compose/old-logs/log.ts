@@ -262,5 +262,5 @@ function missingMachine(machine: string): QuorateError {
   const words =
     `The log, which the first release wrote, has commands for machine ${JSON.stringify(machine)}, and this program has no machine of that name. ` +
     `Start it with the machines of the old program. If that had no such machine either, save a snapshot with the old release, and restore it.`;
-  return new QuorateError("UNKNOWN_MACHINE", "not-applied", words, { machine });
+  return new QuorateError("UNKNOWN_MACHINE", words, { outcome: "not-applied", detail: { machine } });
 }

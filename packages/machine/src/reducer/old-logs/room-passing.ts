@@ -126,5 +126,8 @@ function needsRoom(reducer: Reducer, name: Name): QuorateError {
 }
 
 function refusal({ name }: Reducer, why: string): QuorateError {
-  return new QuorateError("LOG_OLDER", "not-applied", `This program cannot go on: ${why}.`, { machine: name });
+  return new QuorateError("LOG_OLDER", `This program cannot go on: ${why}.`, {
+    outcome: "not-applied",
+    detail: { machine: name },
+  });
 }

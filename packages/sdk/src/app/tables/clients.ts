@@ -112,7 +112,10 @@ export function tableClient(
       const given = { fields: [index].flat() };
       const kept = demandsOf(table).indexes.find((each) => haveSameFields(each, given));
       const fail = (what: string): never => {
-        throw new QuorateError("BAD_OPTION", "not-applied", `table "${table.name}": ${what}.`, { table: table.name });
+        throw new QuorateError("BAD_OPTION", `table "${table.name}": ${what}.`, {
+          outcome: "not-applied",
+          detail: { table: table.name },
+        });
       };
       if (kept?.kind === "plain") fail(STILL_DEFINED);
       const named = new Set<string>();

@@ -58,7 +58,7 @@ export async function withPreparation<T>(work: () => Promise<T>): Promise<T> {
         if (hasCode(cause, "SESSION_ENDED")) return false;
         // Whatever became of a step, the caller's own writes were not applied.
         if (!(cause instanceof QuorateError) || cause.outcome === "not-applied") throw cause;
-        throw new QuorateError(cause.code, "not-applied", cause.message, cause.detail, null, cause);
+        throw new QuorateError(cause.code, cause.message, { outcome: "not-applied", detail: cause.detail, cause });
       });
     }
   }
@@ -211,7 +211,11 @@ function storeDefaults(records: TenantRecords, index: StoredIndex, { key, value 
     return withPlace(tenant, key, () => entryKeyOf(index, key, isRewritten ? shown : stored));
   } catch (error) {
     const { code, outcome, message, detail } = error as QuorateError;
-    throw new QuorateError(code, outcome, `${message} Correct the record, or drop the index.`, detail, null, error);
+    throw new QuorateError(code, `${message} Correct the record, or drop the index.`, {
+      outcome,
+      detail,
+      cause: error,
+    });
   }
 }
 

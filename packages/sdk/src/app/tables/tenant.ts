@@ -114,7 +114,7 @@ export function tableError(
 ): QuorateError {
   const detail = { table: table.name, tenant, ...(recordKey === "" ? {} : { key: keyOfRecord(recordKey) }) };
   const message = `${namePlace(table.name, tenant, recordKey)}: ${what}.`;
-  return new QuorateError(code, "not-applied", message, detail, null, undefined, reason);
+  return new QuorateError(code, message, { outcome: "not-applied", detail, reason });
 }
 
 /** Runs `encode`, and gives a `BadField` its place. */
@@ -144,7 +144,7 @@ export class Unprepared extends QuorateError {
       "",
       `${what} yet. Let this error end the function of the transaction`,
     );
-    super("NOT_ACTIVE", "not-applied", message, { ...detail, unbuilt: index?.fields[0] ?? "" });
+    super("NOT_ACTIVE", message, { outcome: "not-applied", detail: { ...detail, unbuilt: index?.fields[0] ?? "" } });
     Object.defineProperty(this, "tenant", { enumerable: false });
     this.tenant = tenant;
     this.index = index;

@@ -23,7 +23,11 @@ export function isMisfit(error: unknown): error is QuorateError {
 /** Appends a sentence to the error about a record. Returns other errors as they are. */
 export function withAdvice(error: unknown, advice: string): unknown {
   return isMisfit(error)
-    ? new QuorateError(error.code, error.outcome, `${error.message} ${advice}`, error.detail, null, error)
+    ? new QuorateError(error.code, `${error.message} ${advice}`, {
+        outcome: error.outcome,
+        detail: error.detail,
+        cause: error,
+      })
     : error;
 }
 

@@ -178,6 +178,6 @@ export class Repair {
     const message =
       `This replica of ${keys.title} is outvoted: most replicas have other data. It has halted, because ${why}. ` +
       "Its store is unchanged. Move it aside, and start with an empty one.";
-    return new QuorateError("HALTED", "not-applied", message, { index: store.place.index }, null, cause);
+    return new QuorateError("HALTED", message, { outcome: "not-applied", detail: { index: store.place.index }, cause });
   }
 }

@@ -87,7 +87,7 @@ export class GuardedStore<Command, Result> {
     try {
       if (POSITION_RULE(position) !== "") {
         const message = `replicate: "open" must return the position of the last applied entry, or "" for an empty store, not ${typeof position === "string" ? JSON.stringify(position) : String(position)}.`;
-        throw new QuorateError("BAD_OPTION", "not-applied", message);
+        throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
       }
       this.position = position as string;
       const ask = async (): Promise<boolean> => Boolean(await this.#store.hasUnreplicatedData?.());
@@ -238,7 +238,11 @@ export class GuardedStore<Command, Result> {
         const where =
           first === 0 ? "" : first === last ? ` at entry ${first}` : ` within the entries ${first} to ${last}`;
         const message = `This replica of ${JSON.stringify(this.#name)} has halted after entry ${index}, because "${method}" of its store failed${where}: ${reasonOf(cause)}`;
-        this.#failure = new QuorateError("HALTED", "not-applied", message, { index, ...batch }, null, cause);
+        this.#failure = new QuorateError("HALTED", message, {
+          outcome: "not-applied",
+          detail: { index, ...batch },
+          cause,
+        });
         throw this.#failure;
       }),
     );

@@ -42,7 +42,7 @@ export function laterWritesError(
   const message =
     `seed: this store lacks ${isExact ? "" : "up to "}${count} of the writes to ${title}. Nothing has changed. ${keeping} ` +
     'To go back to its data, and lose those writes on all replicas, pass laterWrites: "discard".';
-  return new QuorateError("REFUSED", "not-applied", message, { laterWrites: count });
+  return new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { laterWrites: count } });
 }
 
 async function countAfter(

@@ -118,7 +118,7 @@ export class StoreLineage {
     const message =
       `The store has followed a skip or seed at entry ${obeyed} that the cluster has lost, or that was never finished. ` +
       "It is unchanged, and may have the only copy of its data. Call seed with this store, and then replicate it.";
-    throw new QuorateError("LOG_CHANGED", "not-applied", message, { index: obeyed });
+    throw new QuorateError("LOG_CHANGED", message, { outcome: "not-applied", detail: { index: obeyed } });
   }
 
   /** Whether `position` names another log, or another store. */
@@ -161,7 +161,7 @@ export class StoreLineage {
     if (lineage.store === this.#keys.name) return;
     const option = lineage.store === "" ? "without the option name" : `with the option name: "${lineage.store}"`;
     const message = `The position ${position} belongs to another store of this log. Replicate it ${option}.`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message, { cause: "other-store" });
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { cause: "other-store" } });
   }
 
   /** Whether the store that the last seed came from had passed `position`, so that replacing this one loses no write. */
@@ -177,6 +177,6 @@ export class StoreLineage {
   }
 
   #lost(why: string, detail: QuorateError["detail"]): QuorateError {
-    return new QuorateError("LOG_CHANGED", "not-applied", `${why} ${WAYS_OUT}`, detail);
+    return new QuorateError("LOG_CHANGED", `${why} ${WAYS_OUT}`, { outcome: "not-applied", detail });
   }
 }

@@ -52,7 +52,7 @@ export async function noteFailedApply(keys: StoreKeys, error: unknown): Promise<
     findRefusal(readProgress(keys.forLastWords).then((index) => (reached = index))),
   ]);
   const advised = `${error.message}. ${adviceFor(keys, halt, reached)}`;
-  return new QuorateError("HALTED", "not-applied", advised, error.detail, null, error.cause);
+  return new QuorateError("HALTED", advised, { outcome: "not-applied", detail: error.detail, cause: error.cause });
 }
 
 /** Those of all stores of the log, by their ids. */

@@ -53,7 +53,7 @@ export async function readManifest(keys: StoreKeys): Promise<Manifest> {
   const manifest = (await keys.read<Manifest>(KEY.manifest)) ?? NO_MANIFEST;
   if (manifest.version <= WITH_DECISIONS) return manifest;
   const message = `The snapshots of ${keys.title} have format ${manifest.version}. Upgrade Quorate in this program.`;
-  throw new QuorateError("LOG_NEWER", "not-applied", message);
+  throw new QuorateError("LOG_NEWER", message, { outcome: "not-applied" });
 }
 
 export function replaceManifest(keys: StoreKeys, old: Manifest, next: Manifest): Promise<boolean> {

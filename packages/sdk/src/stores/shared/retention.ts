@@ -54,7 +54,7 @@ export async function requireCovered(log: StoredLog, before: Place, options: Cal
     const message =
       `trim: new replicas of ${keys.title} need the entries from ${beforeMax} on, because ${savedAt === 0 ? "it has no snapshot" : "its newest snapshot ends there"}. ` +
       `If the store has "save" and "load", first run: ${keys.command("snapshot")}. If the store is gone for good, run: ${keys.command("forget")}`;
-    throw new QuorateError("REFUSED", "not-applied", message, { beforeMax });
+    throw new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { beforeMax } });
   }
 }
 

@@ -106,7 +106,7 @@ export class SnapshotLoader {
       `This replica of ${keys.title} has halted, because its store has another digest than the snapshot at the same entry ${index}. ` +
       'Move the store aside. Check that "save" streams a copy which "apply" cannot change, and that "load" restores all of it. ' +
       'If "digest" has changed, raise "digestVersion".';
-    throw new QuorateError("HALTED", "not-applied", message, { index });
+    throw new QuorateError("HALTED", message, { outcome: "not-applied", detail: { index } });
   }
 
   async #load(snapshot: Snapshot): Promise<void> {

@@ -44,7 +44,9 @@ export class CallGate {
     if (this.isOpenFor(command)) return send();
     const { log, title } = this.#keys;
     const late = (code: Code, why: string): Error =>
-      new QuorateError(code, "not-applied", `The call has waited for the other replicas of ${title}: ${why}.`);
+      new QuorateError(code, `The call has waited for the other replicas of ${title}: ${why}.`, {
+        outcome: "not-applied",
+      });
     const earlier = this.#lastTurn;
     let endTurn!: () => void;
     this.#lastTurn = new Promise<void>((resolve) => (endTurn = resolve)).then(() => earlier);
@@ -80,7 +82,7 @@ export class CallGate {
       const message =
         `The call needs format ${format} of commands, which the replicas of ${keys.title} in ${old.map(({ owner }) => owner).join(", ")} do not know. ` +
         "Upgrade or stop them, and call again. One that was killed counts for 90 s.";
-      throw new QuorateError("REFUSED", "not-applied", message, { cause: "old-replica" });
+      throw new QuorateError("REFUSED", message, { outcome: "not-applied", detail: { cause: "old-replica" } });
     }
     // The backlog may have an entry for which this replica needs a snapshot.
     if (isFirst && running.some(({ engine }) => engine !== undefined && engine !== this.#versions.engine))

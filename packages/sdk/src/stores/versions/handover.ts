@@ -238,9 +238,12 @@ export class Handover {
 
   #halt(inquiry: Inquiry, doubt: Doubt | null, advice: string): QuorateError {
     const message = `This replica of ${this.#parts.keys.title} has halted, and keeps its store. ${this.#explain(inquiry, doubt)} ${advice}`;
-    return new QuorateError("HALTED", "not-applied", message, {
-      index: inquiry.entry.index - 1,
-      cause: "other-engine",
+    return new QuorateError("HALTED", message, {
+      outcome: "not-applied",
+      detail: {
+        index: inquiry.entry.index - 1,
+        cause: "other-engine",
+      },
     });
   }
 }

@@ -44,7 +44,7 @@ export class Books {
     const [room, joined] = [rooms.at("room"), rooms.at("joined")];
     const commit: Book["call"] = async (command, options) => {
       const result = await client.atomic().call(joined, command).commit(options);
-      if (!result.succeeded) throw new QuorateError("REFUSED", "not-applied", result.reason);
+      if (!result.succeeded) throw new QuorateError("REFUSED", result.reason, { outcome: "not-applied" });
     };
     const [one, other] = [await room.location(PATIENT), await joined.location(PATIENT)];
     this.all.push(

@@ -295,7 +295,7 @@ class Deploys implements Workload {
       const plan = await planDeploy(operator, clock, bundle, options);
       const { behind } = await applyDeploy(operator, clock, bundle, plan, options);
       if (behind.length > 0)
-        throw new QuorateError("DEADLINE", "applied", `group ${behind[0]!.group} has not switched`);
+        throw new QuorateError("DEADLINE", `group ${behind[0]!.group} has not switched`, { outcome: "applied" });
     });
   }
 

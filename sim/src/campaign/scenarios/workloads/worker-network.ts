@@ -35,7 +35,9 @@ export class WorkerNetwork {
         const { requestMs, replyMs, resetMs = Infinity } = this.fateOf(url);
         const listener = this.#listeners.get(url);
         if (listener?.process.isAlive !== true)
-          return this.#after(1, caller, () => reject(new QuorateError("NO_WORKER", "not-applied", "refused")));
+          return this.#after(1, caller, () =>
+            reject(new QuorateError("NO_WORKER", "refused", { outcome: "not-applied" })),
+          );
         const reset = (ms: number): void => this.#after(ms, caller, () => reject(new Error("connection reset")));
         reset(resetMs);
         const forget = listener.process.whenEnded(() => reset(1));

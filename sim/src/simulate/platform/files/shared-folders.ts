@@ -15,5 +15,5 @@ export function checkFolders(option: string, folders: readonly (string | URL)[] 
   const missing = folders.map(resolveFolder).find((path) => !attempt(() => realFs.statSync(path))?.isDirectory());
   if (missing === undefined) return;
   const message = `simulate: ${option} names ${missing}, which is not a folder. Create it before the simulation, or in begin.`;
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }

@@ -71,7 +71,7 @@ async function requireEmpty(reader: Source): Promise<void> {
     if (page.length === 0) return;
     const names = nameKeys(page.slice(0, 3).map(({ name }) => name));
     const message = `etcd has keys already, such as ${names}. To replace them, and delete those that Quorate lacks, add --overwrite`;
-    throw new QuorateError("BAD_OPTION", "not-applied", message);
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
 }
 

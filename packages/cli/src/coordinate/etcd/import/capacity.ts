@@ -24,7 +24,7 @@ export class Capacity {
   require(): void {
     const why = this.#findExcess();
     if (why !== null)
-      throw new QuorateError("TOO_LARGE", "not-applied", `${why}. Delete keys from etcd, or use --prefix`);
+      throw new QuorateError("TOO_LARGE", `${why}. Delete keys from etcd, or use --prefix`, { outcome: "not-applied" });
   }
 
   #findExcess(): string | null {

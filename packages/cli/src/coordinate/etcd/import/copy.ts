@@ -127,7 +127,7 @@ export class EtcdCopy {
   #requireOverwrite(replaced: readonly string[]): void {
     if (replaced.length === 0 || this.#options.overwrites) return;
     const message = `Quorate has ${nameKeys(replaced)} from other clients, and etcd has another value or lease. To replace them, add --overwrite`;
-    throw new QuorateError("REFUSED", "not-applied", message);
+    throw new QuorateError("REFUSED", message, { outcome: "not-applied" });
   }
 
   async #reconcile(present: Inventory, spans: readonly ImportedSpan[], signal: AbortSignal): Promise<void> {
@@ -258,7 +258,7 @@ export class EtcdCopy {
     const wrong = [...missing, ...imported, ...(this.#options.deletesOthers ? others : [])];
     if (wrong.length > 0) {
       const message = `Quorate differs from revision ${revision} of etcd in ${nameKeys(wrong)}. Stop the other clients that write these keys`;
-      throw new QuorateError("TOO_STALE", "not-applied", message);
+      throw new QuorateError("TOO_STALE", message, { outcome: "not-applied" });
     }
     if (others.length > 0)
       this.#options.say(

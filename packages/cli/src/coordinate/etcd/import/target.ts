@@ -95,7 +95,7 @@ export class Target {
     const renewed = await this.#send({ kind: "renew", id, scope: [""] });
     if (renewed.kind === "lease" && renewed.ttlSeconds >= ttlSeconds) return;
     const what = `Quorate has a lease ${BigInt(id).toString(16)} with a shorter TTL, or from before a restore`;
-    throw new QuorateError("TOO_STALE", "not-applied", `${what}. Revoke it there`);
+    throw new QuorateError("TOO_STALE", `${what}. Revoke it there`, { outcome: "not-applied" });
   }
 
   async #writeAtOnce(writes: readonly Write[]): Promise<void> {
@@ -104,7 +104,9 @@ export class Target {
       this.isOld ? { kind: "write", operation, scope: [""] } : { kind: "import", source: this.#sourceId, operation },
     );
     if (result.kind === "failed")
-      throw new QuorateError("TOO_STALE", "not-applied", "a lease has ended in Quorate while its keys were copied");
+      throw new QuorateError("TOO_STALE", "a lease has ended in Quorate while its keys were copied", {
+        outcome: "not-applied",
+      });
     this.writtenCount += writes.length;
   }
 
@@ -115,7 +117,7 @@ export class Target {
   async #read<Kind extends EtcdDone["kind"]>(query: EtcdQuery): Promise<DoneOf<Kind>> {
     const answer = decode(await this.#caller.read(KV_NAME, etcdCodecs.query.encode(query), this.#options));
     if (answer.kind !== "failed") return answer as DoneOf<Kind>;
-    throw new QuorateError("TOO_STALE", "not-applied", `the cluster has refused a read: ${answer.why}`);
+    throw new QuorateError("TOO_STALE", `the cluster has refused a read: ${answer.why}`, { outcome: "not-applied" });
   }
 }
 

@@ -23,7 +23,7 @@ const FOLLOW_SHARE = 0.01;
 export function checkCanGuard(): void {
   if (process.platform !== "win32") return;
   const message = "cannot run a command under a lock on Windows. Use WSL 2, or lock.withLock in a program";
-  throw new QuorateError("BAD_OPTION", "not-applied", message);
+  throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
 }
 
 /**
@@ -54,7 +54,7 @@ export class GuardedCommand {
     const guard = spawnGuard();
     if (guard.pid === undefined) {
       const message = "the command was not started, because the system refuses another process for its guard";
-      throw new QuorateError("OVERLOADED", "not-applied", message);
+      throw new QuorateError("OVERLOADED", message, { outcome: "not-applied" });
     }
     const family = { mark: createMark(), spared: [process.pid, guard.pid], members: {}, groups: [] };
     const marks = markChildren(family.mark);
