@@ -16,8 +16,8 @@ test(
       app: await load("app/dist/internal.js"),
       catalog: await load("catalog/dist/index.js"),
       kv: await load("kv/dist/internal.js"),
-      lock: await load("lock/dist/index.js"),
-      machine: await load("machine/dist/internal.js"),
+      lock: await load("lock/dist/internal.js"),
+      keyed: await load("keyed/dist/internal.js"),
     };
     const { SESSION_SUPPORT } = await load("machine/dist/session/command.js");
     const lines = [`release ${LAST_RELEASE}`, `supports log ${SESSION_SUPPORT.versionMax}`];

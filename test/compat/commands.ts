@@ -22,7 +22,7 @@ export const PINNED: string = join(ROOT, "test/compat/commands.txt");
 type Samples = Readonly<Record<string, unknown>>;
 type Definition = MachineDefinition<Shape>;
 // oxlint-disable-next-line typescript/no-explicit-any
-type Packages = Record<"app" | "catalog" | "kv" | "lock" | "machine", any>;
+type Packages = Record<"app" | "catalog" | "keyed" | "kv" | "lock", any>;
 
 /** Returns the machines of a release, by the names of `SAMPLES`. */
 export function machinesOf(packages: Packages): Readonly<Record<string, Definition>> {
@@ -31,8 +31,8 @@ export function machinesOf(packages: Packages): Readonly<Record<string, Definiti
     keyspace: packages.kv.keyspaceMachine(),
     lock: packages.lock.lockMachine,
     catalog: packages.catalog.catalogMachine,
-    ranges: packages.machine.rangesMachine([]),
-    effects: packages.machine.effectsMachine({}),
+    ranges: packages.keyed.rangesMachine([]),
+    effects: packages.keyed.effectsMachine({}),
     code: packages.app.codeMachine(null),
     app: packages.app.appMachine(),
   };
@@ -43,8 +43,7 @@ export const MACHINES: Readonly<Record<string, Definition>> = machinesOf({
   catalog: catalogPackage,
   kv: kvPackage,
   lock: lockPackage,
-  // The last release has these machines in the package `machine`.
-  machine: keyedPackage,
+  keyed: keyedPackage,
 });
 
 /** Returns the command as a replica sees it; null if the machine does not take it. */
