@@ -127,7 +127,6 @@ test("no other file searches a message, unless it comes from another program", (
     "base/src/reasons.ts",
     "base/src/resource-failure.ts", // V8
     "base/src/text/hide-credentials.ts", // URLs that any program may have quoted
-    "cli/src/shared/load-machines.ts", // Node.js
     "machine/src/contract/refusal-text.ts", // the user's own refusal
     "quorate/src/machine-suite/subject.ts", // V8
     "sdk/src/app/room-errors.ts", // the user's own refusal

@@ -35,6 +35,10 @@ const FILES = {
   // Node's type stripping would run this file, and define the field.
   "fields.ts": machine("class Seat { owner?: string }", `!("owner" in new Seat())`, "export default"),
   "await.ts": machine(`import { PRICE } from "./price.ts";`, "(await PRICE) === 20"),
+  // It runs only as CommonJS.
+  "dirname.ts": machine("", "__dirname.length > 0"),
+  "broken.ts": machine("const = 1;", "true"),
+  "throws.ts": machine(`console.error("it runs"); throw new Error("Top-level await");`, "true"),
 };
 
 /** Makes a project whose packages are symbolic links, as with pnpm or `npm link`. */
@@ -79,9 +83,16 @@ test("with a linked tsx, --machine loads ordinary TypeScript, and obeys tsconfig
     { file: "imports.ts" },
     { file: "fields.ts", type: "module" },
     { file: "await.ts" },
+    { file: "dirname.ts" },
   ];
   for (const { file, type } of projects) {
     const { stdout, stderr } = await serve(file, type);
     assert.match(stdout, /node 1 serves/u, `${file}, type ${type}: ${stderr}`);
   }
+});
+
+test("with tsx, --machine names the place of a syntax error, and runs a file that throws only once", async (context) => {
+  const serve = makeProject(context, ["tsx"]);
+  assert.match((await serve("broken.ts")).stderr, /broken\.ts:3:8: ERROR: Expected identifier/u);
+  assert.match((await serve("throws.ts")).stderr, /^it runs\n.*throws\.ts cannot be imported: Top-level await.*\n$/u);
 });

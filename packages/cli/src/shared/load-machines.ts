@@ -93,7 +93,10 @@ async function importFile(path: string): Promise<unknown> {
     return await import(/* webpackIgnore: true */ href);
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    if (tsx !== undefined) return importAsModule(href, error);
+    if (tsx !== undefined) {
+      if (error.name === "TransformError") return importAsModule(href);
+      throw error;
+    }
     if (!(error instanceof SyntaxError) && !NEEDS_COMPILER.has((error as NodeJS.ErrnoException).code)) throw error;
     const advice = `Node may need a compiler for this TypeScript. Run "npm install tsx", or compile it to JavaScript`;
     throw new Error(`${error.message}. ${advice}`, { cause: error });
@@ -102,10 +105,9 @@ async function importFile(path: string): Promise<unknown> {
 
 /**
  * Without `"type": "module"`, tsx takes a `.ts` file for CommonJS, which has no top-level `await`. Node
- * runs such a file as an ES module, and installing tsx must not break it.
+ * runs a file that does not compile as CommonJS as an ES module, and installing tsx must not break it.
  */
-function importAsModule(href: string, error: Error): Promise<unknown> {
-  if (!error.message.includes("Top-level await")) throw error;
+function importAsModule(href: string): Promise<unknown> {
   registerHooks({
     resolve: (specifier, context, next) =>
       /^(file:|\.).*\.ts($|\?)/.test(specifier)
