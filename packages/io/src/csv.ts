@@ -58,8 +58,10 @@ export async function* readCsv(
   separator: string,
   keepWhitespace: boolean,
 ): AsyncGenerator<CsvRow, void, undefined> {
-  // The library counts CRLF within a cell as two lines.
-  let [rowLine, line, endOffset] = [1, 1, 0];
+  let rowLine = 1;
+  let endOffset = 0;
+  /** The library counts each of these as two lines. */
+  let crlfsInCells = 0;
   async function* chunks(): AsyncGenerator<string> {
     let chunk = "";
     for await (const read of readLines(input.path, ROW_BYTES_MAX, input)) {
@@ -81,18 +83,18 @@ export async function* readCsv(
     trim: !keepWhitespace,
     max_record_size: ROW_BYTES_MAX,
     cast(value, { quoting: isQuoted, bytes }) {
-      const cell = keepWhitespace ? value : value.replaceAll("\r\n", "\n");
+      const withoutCrlfs = value.replaceAll("\r\n", "\n");
+      crlfsInCells += value.length - withoutCrlfs.length;
+      const cell = keepWhitespace ? value : withoutCrlfs;
       // Only the offsets tell whether the library has trimmed a cell.
       const hasLostWhitespace = isQuoted ? cell !== value : bytes - cellOffset > Buffer.byteLength(cell);
       forms.push({ isQuoted, hasLostWhitespace });
       cellOffset = bytes + separatorBytes;
-      line += isQuoted ? (value.match(/\r\n?|\n/gu)?.length ?? 0) : 0;
       return cell;
     },
-    on_record(cells, { bytes }) {
+    on_record(cells, { bytes, lines }) {
       const row: CsvRow = { cells, forms, line: rowLine, endOffset };
-      line++;
-      [forms, cellOffset, rowLine] = [[], bytes, line];
+      [forms, cellOffset, rowLine] = [[], bytes, lines - crlfsInCells + 1];
       // The types of the library demand that a record stays a list.
       return cells.every((cell) => cell.trim() === "") ? null : (row as never);
     },
