@@ -37,8 +37,17 @@ import { buildRunner } from "./runner.ts";
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
 
-/** The libraries that an entry loads, and that exist only as ES modules. By default, Jest cannot `require` those. */
-const INLINED: ReadonlySet<string> = new Set(["@noble/hashes", "fast-check"]);
+/**
+ * The libraries that an entry loads and that exist only as ES modules, with the file of each one's licence.
+ * By default, Jest cannot `require` such a library.
+ */
+const INLINED: ReadonlyMap<string, string> = new Map([
+  ["@exodus/bytes", "LICENSE"],
+  ["@noble/hashes", "LICENSE"],
+  ["fast-check", "LICENSE"],
+  ["fast-string-truncated-width", "license"],
+  ["fast-string-width", "license"],
+]);
 
 interface Manifest {
   readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
@@ -130,7 +139,7 @@ async function buildForNode(): Promise<void> {
   }
   write(join(dist, LOADER_FILE), LOADER);
   const licences = [...INLINED].map(
-    (name) => `${name}\n\n${readFileSync(join(root, "node_modules", name, "LICENSE"), "utf8")}`,
+    ([name, file]) => `${name}\n\n${readFileSync(join(root, "node_modules", name, file), "utf8")}`,
   );
   write(join(dist, "LICENSES.txt"), licences.join("\n"));
   write(join(dist, "package.json"), `{ "type": "commonjs" }\n`);

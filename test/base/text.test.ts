@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { durationMs, readableText, showBytes, showData, showDuration, showTable } from "@quorate/base";
+import { durationMs, readableText, showBytes, showData, showDuration } from "@quorate/base";
+import { showTable } from "@quorate/base/table";
 
 test("durations are read as people write them, or not at all", () => {
   const read = {
@@ -51,7 +52,10 @@ test("sizes and durations are shown in few characters", () => {
     "59.2 s": 59_234,
     "5 min": 300_000,
     "1 h 30 min": 5_400_000,
+    "1 min 1.5 s": 61_599,
+    "1 d 5 min": 86_701_000,
     "11 d 13 h": 1e9,
+    "Infinity ms": Infinity,
   };
   assert.deepEqual(Object.values(shown).map(showDuration), Object.keys(shown));
 });
@@ -63,6 +67,18 @@ test("the columns of a table are aligned, and no line ends with a space", () => 
   ];
   assert.equal(showTable(rows), "name  size  note\na     12");
   assert.equal(showTable(rows, ["l", "r"]), "name  size  note\na       12");
+});
+
+test("a table counts wide characters twice, and combining marks not at all", () => {
+  const rows = ["日本語", "👩‍💻", "e\u0301", "abc"].map((name) => [name, "x"]);
+  assert.equal(showTable(rows), "日本語  x\n👩‍💻      x\ne\u0301       x\nabc     x");
+});
+
+test("a table may have more rows than a call can have arguments, and a very long cell", () => {
+  const rows = Array.from({ length: 200_000 }, (_, index) => [index]);
+  assert.equal(showTable(rows, ["r"]).slice(0, 13), "     0\n     1");
+  const long = "a".repeat(500_000);
+  assert.equal(showTable([[long], ["b", "c"]]), `${long}\n${"b".padEnd(long.length)}  c`);
 });
 
 test("bytes are text if they are UTF-8 without control characters, other than tabs and line ends", () => {

@@ -38,9 +38,8 @@ export const rooms: Readonly<Record<string, Room>> = {
       "cbor-x": "value/",
       "sorted-btree": "sorted/",
       filesize: "text/",
-      "humanize-duration": "text/",
       ms: "text/",
-      "text-table": "text/",
+      "fast-string-width": "text/show-table.ts",
     },
     nodePlaces: [],
   },
@@ -124,6 +123,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/etcd",
       "@quorate/app",
       "@quorate/base",
+      "@quorate/base/table",
       "@quorate/paxos",
       "@quorate/ranges",
       "@quorate/keyed",
@@ -154,7 +154,13 @@ export const rooms: Readonly<Record<string, Room>> = {
   io: {
     folder: "packages/io",
     arrows: ["@quorate/base"],
-    libraries: { "csv-parse": "csv.ts", "csv-stringify": "csv.ts", "jsonc-parser": "json/", valibot: "json/" },
+    libraries: {
+      "@exodus/bytes": "text-input.ts",
+      "csv-parse": "csv.ts",
+      "csv-stringify": "csv.ts",
+      "jsonc-parser": "json/",
+      valibot: "json/",
+    },
     nodePlaces: [""],
   },
   sdk: {
@@ -231,6 +237,7 @@ export const rooms: Readonly<Record<string, Room>> = {
     arrows: [
       "@quorate/app",
       "@quorate/base",
+      "@quorate/base/table",
       "@quorate/catalog",
       "@quorate/check",
       "@quorate/client",
@@ -262,6 +269,9 @@ export const rooms: Readonly<Record<string, Room>> = {
       commander: "",
       luxon: "applications/table/timestamps.ts",
       "@peculiar/x509": "security/make-certificates.ts",
+      // No file imports these two. They are peers of `@peculiar/x509`, which some package managers do not install.
+      "@peculiar/asn1-schema": "security/make-certificates.ts",
+      asn1js: "security/make-certificates.ts",
       "reflect-metadata": "security/make-certificates.ts",
     },
     nodePlaces: [""],

@@ -65,3 +65,23 @@ test("a long line is refused without reading to its end", async () => {
   assert.deepEqual((await lines.next()).value, { text: "short", raw: "short", number: 1, endOffset: 6 });
   await assert.rejects(lines.next(), /line 2: the line is longer than 1 MiB/);
 });
+
+test("a file that is empty, or has only a byte order mark, has no text", async () => {
+  for (const hex of ["", "efbbbf", "fffe", "feff"]) {
+    writeFileSync(file, Uint8Array.fromHex(hex));
+    assert.equal(await readInput(file), "", hex);
+    assert.equal(readTextFile(file), "", hex);
+  }
+});
+
+test("only a whole byte order mark overrides the encoding that the user names", async () => {
+  const files = [
+    { bytes: Buffer.from("\uFEFFü"), text: "ü" },
+    { bytes: Buffer.from("ï»ü", "latin1"), text: "ï»ü" },
+  ];
+  for (const { bytes, text } of files) {
+    writeFileSync(file, bytes);
+    const [line] = await Array.fromAsync(readLines(file, 100, { encoding: "windows-1252" }));
+    assert.equal(line!.text, text);
+  }
+});

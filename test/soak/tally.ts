@@ -1,5 +1,5 @@
 /** Adds up what the turns of a soak have reported about each model. */
-import { showTable } from "../../packages/base/src/text/show.ts";
+import { showTable } from "../../packages/base/src/text/show-table.ts";
 import type { Report } from "../model/harness/report.ts";
 
 interface Total {

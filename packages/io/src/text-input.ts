@@ -2,6 +2,8 @@ import { constants } from "node:buffer";
 import { createReadStream, readFileSync } from "node:fs";
 import { TextDecoder } from "node:util";
 
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
+
 import { QuorateError, showBytes } from "@quorate/base";
 
 /** A line without its line end. */
@@ -20,9 +22,6 @@ export interface LineOptions {
   /** The value of `--encoding`, if the command has that flag. A byte order mark overrides it. */
   readonly encoding?: string;
 }
-
-/** The first two bytes of each byte order mark. `TextDecoder` removes a mark, but does not choose by it. */
-const ENCODING_BY_MARK: Readonly<Record<string, string>> = { efbb: "utf-8", fffe: "utf-16le", feff: "utf-16be" };
 
 /** Returns how messages call a file, where `-` is standard input. */
 export function inputName(file: string): string {
@@ -89,8 +88,6 @@ class LineSplitter {
   readonly #lineBytesMax: number;
   readonly #encoding: string | undefined;
   #decoder: TextDecoder | undefined;
-  /** The first bytes, while they are too few to show a byte order mark. */
-  #held: Buffer = Buffer.alloc(0);
   #line = "";
   #number = 1;
   #lineOffset = 0;
@@ -102,11 +99,8 @@ class LineSplitter {
     this.#encoding = encoding;
   }
 
-  *push(chunk: Buffer, isLast: boolean = false): Generator<InputLine> {
-    const bytes = this.#decoder === undefined ? (this.#held = Buffer.concat([this.#held, chunk])) : chunk;
-    if (this.#decoder === undefined && bytes.length < 2 && !isLast) return;
-    const encoding = ENCODING_BY_MARK[bytes.toString("hex", 0, 2)] ?? this.#encoding;
-    this.#decoder ??= new TextDecoder(encoding, { fatal: true });
+  *push(bytes: Buffer): Generator<InputLine> {
+    this.#decoder ??= new TextDecoder(getBOMEncoding(bytes) ?? this.#encoding, { fatal: true });
     const lineFeedBytes = this.#decoder.encoding === "utf-16le" ? 2 : 1;
     // The decoder does not say where it has failed, so it gets one line at a time.
     for (let start = 0, end; start < bytes.length; start = end) {
@@ -122,7 +116,7 @@ class LineSplitter {
   }
 
   *end(): Generator<InputLine> {
-    yield* this.push(Buffer.alloc(0), true);
+    if (this.#decoder === undefined) return;
     this.#line += this.#decode();
     if (this.#line !== "") yield this.#takeLine("");
   }

@@ -1,5 +1,5 @@
 /** Judges by the counts of a campaign whether its runs have done enough work, and have reached the rare conditions. */
-import { showTable } from "@quorate/base";
+import { showTable } from "@quorate/base/table";
 import type { ConfigOptions } from "./facts/config.ts";
 import { COVERAGE_EVENTS, MODELS, MOMENT_PREFIX, nameWork, type Work, WORK } from "../world/facts/coverage.ts";
 import { RARE_MOMENTS, STEPS } from "../world/facts/steps.ts";

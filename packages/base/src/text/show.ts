@@ -1,16 +1,8 @@
 /** Formats for people. Their texts may change with a library, so keep them out of `--json` and of a state machine's results. */
 import { filesize } from "filesize";
-import humanizeDuration from "humanize-duration";
-import textTable from "text-table";
 
-const humanize = humanizeDuration.humanizer({
-  units: ["d", "h", "m", "s"],
-  largest: 2,
-  maxDecimalPoints: 1,
-  delimiter: " ",
-  language: "short",
-  languages: { short: { d: () => "d", h: () => "h", m: () => "min", s: () => "s" } },
-});
+/** Created at the first use, because its locale data costs about 30 ms. */
+let durationFormat: Intl.DurationFormat | undefined;
 
 /** Returns a size such as `12.3 MiB`. A limit may be Infinity, at which `filesize` throws. */
 export function showBytes(bytes: number): string {
@@ -19,13 +11,23 @@ export function showBytes(bytes: number): string {
 
 /** Returns a duration in at most two units, such as `2.5 s` or `1 h 30 min`. A negative one counts as 0. */
 export function showDuration(ms: number): string {
-  return humanize(Math.max(0, ms));
-}
-
-/** Returns the rows as lines with aligned columns. `align` has `l` or `r` for each column, and is `l` by default. */
-export function showTable(rows: readonly (readonly (string | number)[])[], align: readonly ("l" | "r")[] = []): string {
-  return textTable(
-    rows.map((row) => [...row]),
-    { align: [...align] },
-  );
+  if (ms > Number.MAX_SAFE_INTEGER) return `${ms} ms`;
+  const tenths = ms > 0 ? Math.floor(ms / 100) : 0;
+  if (tenths === 0) return "0 s";
+  durationFormat ??= new Intl.DurationFormat("en", {
+    style: "narrow",
+    minutes: "short",
+    minutesDisplay: "auto",
+    milliseconds: "numeric",
+  });
+  const text = durationFormat.format({
+    days: Math.floor(tenths / 864_000),
+    hours: Math.floor(tenths / 36_000) % 24,
+    minutes: Math.floor(tenths / 600) % 60,
+    seconds: Math.floor(tenths / 10) % 60,
+    milliseconds: (tenths % 10) * 100,
+  });
+  // The narrow style has no space before a unit, as in `1h`.
+  const amountsAndUnits = text.match(/[\d,.]+|[a-z]+/gu)!;
+  return amountsAndUnits.slice(0, 4).join(" ");
 }

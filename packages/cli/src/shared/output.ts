@@ -1,4 +1,5 @@
-import { hideCredentials, QuorateError, showTable } from "@quorate/base";
+import { hideCredentials, QuorateError } from "@quorate/base";
+import { showTable } from "@quorate/base/table";
 import { escapeControls, machineJson, showMachineValue } from "@quorate/io";
 
 /**
