@@ -14,6 +14,8 @@ import {
   restoreSnapshot,
   saveFolders,
 } from "quorate";
+import * as sqlite from "quorate/sqlite";
+import { sampleRows } from "../abridged.ts";
 import { quorate } from "../quorate/command.ts";
 import { type Application, APPLICATION_OPTIONS, readApplicationFacts } from "./fixtures/application.ts";
 import { LIMITS, readFacts } from "./fixtures/facts.ts";
@@ -21,6 +23,7 @@ import { defineLedger, readLedgerFacts } from "./fixtures/ledger.ts";
 import { readLogFacts } from "./fixtures/logs.ts";
 import { defineHolds, readSpreadFacts } from "./fixtures/spread.ts";
 import { readSqliteFacts } from "./fixtures/sqlite.ts";
+import { assertLeaseEnded, assertLeaseHolds, readWalletFacts, type StoredLease } from "./fixtures/wallets.ts";
 import { until } from "./processes.ts";
 import {
   type Commit,
@@ -33,20 +36,40 @@ import {
   RELEASES,
   ROOT,
   SIXTH_RELEASE,
+  TENTH_RELEASE,
   THIRD_RELEASE,
 } from "./releases.ts";
 
-const { account, rooms } = await loadMachines(PRESENT);
+const machines = await loadMachines(PRESENT);
+const { account, rooms, wallet, wallets } = machines;
 const holds = defineHolds(await PRESENT.library());
 const ledger = defineLedger(await PRESENT.library());
-const machinesOf = (commit: Commit) => [account, rooms, holds, ...(isSince(NINTH_RELEASE, commit) ? [ledger] : [])];
+const machinesOf = (commit: Commit) => [
+  account,
+  rooms,
+  holds,
+  ...(isSince(NINTH_RELEASE, commit) ? [ledger] : []),
+  ...(isSince(TENTH_RELEASE, commit) ? [wallet, wallets] : []),
+];
 const app: Application = await import(join(ROOT, "test/compat/fixtures/app.mjs"));
 
-function unpack(t: TestContext, commit: string): { folder: string; early: string[]; late: string[]; rows?: string[] } {
+/** A fixture is written in two phases. Its backup has the early one, and its data folders have both. */
+interface Fixture {
+  readonly folder: string;
+  /** The facts that the release has read after each phase. */
+  readonly early: string[];
+  readonly late: string[];
+  /** The rows of its SQLite. */
+  readonly rows?: string[];
+  /** One for each phase. */
+  readonly leases: StoredLease[];
+}
+
+function unpack(t: TestContext, commit: string): Fixture {
   const folder = mkdtempSync(join(tmpdir(), "quorate-fixture-"));
   t.after(() => rmSync(folder, { recursive: true }));
   execFileSync("tar", ["-xzf", join(ROOT, `test/compat/fixtures/${commit}.tar.gz`)], { cwd: folder });
-  return { folder, ...JSON.parse(readFileSync(join(folder, "facts.json"), "utf8")) };
+  return { folder, leases: [], ...JSON.parse(readFileSync(join(folder, "facts.json"), "utf8")) };
 }
 
 async function withNodes(
@@ -87,31 +110,42 @@ async function assertIndexesMatch(ports: readonly number[]): Promise<void> {
   assert.match(await run("verify"), /^keyspace +table\.invoices /mu);
 }
 
+/** A rescue reads the data folders and restores a snapshot, which other tests do for each release. */
+const RESCUED = sampleRows(RELEASES, RELEASES.length - 1);
+const BOTH_PHASES = ["early", "late"];
+
 for (const commit of RELEASES) {
   const stored = commit === FIRST_RELEASE ? { account } : { account, rooms };
-  const read = async (client: Quorate): Promise<string[]> => [
+  const read = async (client: Quorate, phases: readonly string[]): Promise<string[]> => [
     ...(await readFacts(client, stored)),
     ...(isSince(THIRD_RELEASE, commit) ? await readSpreadFacts(client, holds) : []),
     ...(isSince(FOURTH_RELEASE, commit) ? await readApplicationFacts(client, app) : []),
     ...(isSince(SIXTH_RELEASE, commit) ? await readLogFacts(client) : []),
     ...(isSince(NINTH_RELEASE, commit) ? await readLedgerFacts(client, ledger) : []),
+    ...(isSince(TENTH_RELEASE, commit) ? await readWalletFacts(client, machines, phases) : []),
   ];
 
-  async function assertRestores(folder: string, file: string, facts: readonly string[]): Promise<void> {
+  async function assertRestores(fixture: Fixture, file: string, phases: readonly string[]): Promise<void> {
+    const { folder, early, late, leases } = fixture;
     const data = join(folder, "restored");
     await restoreSnapshot({ file: join(folder, file), data, nodes: [1], cluster: "restored" });
     await withNodes(commit, "restored", data, await freePorts(1), async (client) => {
-      assert.deepEqual(await read(client), facts);
+      assert.deepEqual(await read(client, phases), phases.includes("late") ? late : early);
+      for (const lease of leases.slice(0, phases.length)) await assertLeaseEnded(client, lease);
       assert.equal(await client.keyed(rooms).at("new").call({}), 1);
     });
   }
 
   test(`the data folders of release ${commit} open whole, the replicas agree, and new writes survive a restart`, async (t) => {
-    const { folder, late } = unpack(t, commit);
+    const { folder, late, rows, leases } = unpack(t, commit);
     const ports = await freePorts(3);
     await withNodes(commit, "fixture", folder, ports, async (client, nodes) => {
       if (isSince(FOURTH_RELEASE, commit)) await assertIndexesMatch(ports);
-      assert.deepEqual(await read(client), late);
+      assert.deepEqual(await read(client, BOTH_PHASES), late);
+      for (const lease of leases) await assertLeaseHolds(client, lease);
+      // One SQLite goes on from its file, and the other replays the log into a new one.
+      for (const file of isSince(NINTH_RELEASE, commit) ? ["early.db", "new.db"] : [])
+        assert.deepEqual(await readSqliteFacts(client, sqlite, join(folder, file)), rows, file);
       assert.equal(await client.lock.tryAcquire("late/held"), null);
       assert.equal((await client.kv.increment("count")).value, 17);
       assert.equal(await client.machine(account).call({ add: 1 }), 2 ** 34 + 1);
@@ -132,12 +166,14 @@ for (const commit of RELEASES) {
   });
 
   test(`a snapshot of release ${commit} is restored whole`, async (t) => {
-    const { folder, early } = unpack(t, commit);
-    await assertRestores(folder, "early.snap", early);
+    await assertRestores(unpack(t, commit), "early.snap", ["early"]);
   });
 
+  if (!RESCUED.includes(commit)) continue;
+
   test(`the stopped nodes of release ${commit} are rescued into a new cluster`, async (t) => {
-    const { folder, late } = unpack(t, commit);
+    const fixture = unpack(t, commit);
+    const { folder } = fixture;
     const data = ["1", "2"].map((id) => join(folder, id));
     await saveFolders({
       data,
@@ -145,18 +181,7 @@ for (const commit of RELEASES) {
       machines: machinesOf(commit),
       allowDeploy: isSince(FOURTH_RELEASE, commit),
     });
-    await assertRestores(folder, "rescued.snap", late);
-  });
-
-  if (!isSince(NINTH_RELEASE, commit)) continue;
-
-  test(`the SQLite of release ${commit} goes on from its file, and replays into a new one`, async (t) => {
-    const { folder, rows } = unpack(t, commit);
-    const sqlite = await import("quorate/sqlite");
-    await withNodes(commit, "fixture", folder, await freePorts(3), async (client) => {
-      for (const file of ["early.db", "new.db"])
-        assert.deepEqual(await readSqliteFacts(client, sqlite, join(folder, file)), rows, file);
-    });
+    await assertRestores(fixture, "rescued.snap", BOTH_PHASES);
   });
 }
 

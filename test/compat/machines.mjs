@@ -25,3 +25,27 @@ export const rooms = quorate.keyed?.(
     },
   }),
 );
+
+function defineWallet(name) {
+  return quorate.fromReducer({
+    name,
+    version: 1,
+    effects: true,
+    initial: { cents: 0, depositedMs: 0 },
+    commands: {
+      // `Date.now()` is the date of the batch.
+      deposit: ({ cents }, amount) => [{ cents: cents + amount, depositedMs: Date.now() }, cents + amount],
+      pay({ cents, depositedMs }, amount, _at, room) {
+        if (amount > cents) quorate.refuse("too little money", { code: "NO_FUNDS", data: { cents } });
+        room.append("payments", { name, amount });
+        return [{ cents: cents - amount, depositedMs }, cents - amount];
+      },
+    },
+    queries: { state: (state) => state },
+  });
+}
+
+/** Named commands and `DELETE_STATE` both came with the tenth release. */
+const hasNamedCommands = "DELETE_STATE" in quorate;
+export const wallet = hasNamedCommands ? defineWallet("wallet") : undefined;
+export const wallets = hasNamedCommands ? quorate.keyed(defineWallet("wallets")) : undefined;

@@ -68,6 +68,8 @@ export function isSince(first: Commit, commit: Commit): boolean {
 /** A release, or the code of this checkout. */
 export interface Release {
   readonly name: string;
+  /** The version in its package.json. */
+  readonly version: string;
   /** Its `quorate` command. */
   readonly bin: string;
   /** A copy of `machines.mjs` that imports this release. */
@@ -77,8 +79,13 @@ export interface Release {
 
 const MACHINES = join(ROOT, "test/compat/machines.mjs");
 
+function versionOf(folder: string): string {
+  return JSON.parse(readFileSync(join(folder, "package.json"), "utf8")).version;
+}
+
 export const PRESENT: Release = {
   name: "this checkout",
+  version: versionOf(ROOT),
   bin: join(ROOT, "bin/quorate.js"),
   machines: MACHINES,
   library: () => import("quorate"),
@@ -127,6 +134,7 @@ export function useRelease(commit: Commit, project: string): Release {
   writeFileSync(machines, readFileSync(MACHINES, "utf8").replace('"quorate"', JSON.stringify(entry)));
   return {
     name: commit,
+    version: versionOf(folder),
     bin: join(folder, "bin/quorate.js"),
     machines,
     library: () => import(entry),
@@ -150,6 +158,11 @@ export interface Machines {
     number
   >;
   readonly rooms: Library.KeyedMachineDefinition<Room, RoomCommand, number>;
+  /** Both have the commands `deposit` and `pay`, and the query `state`. */
+  // oxlint-disable-next-line typescript/no-explicit-any
+  readonly wallet: any;
+  // oxlint-disable-next-line typescript/no-explicit-any
+  readonly wallets: any;
 }
 
 export function loadMachines(release: Release): Promise<Machines> {
