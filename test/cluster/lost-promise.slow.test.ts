@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { catalogMachine } from "@quorate/catalog";
 import { createLogChecker } from "../../sim/src/campaign/invariants/log-checker.ts";
-import { GroupReplica } from "../../packages/log/src/replica/group-replica.ts";
 import { blobs, keysIn } from "./transactions/accounts.ts";
 import { startCluster, type VirtualNode } from "./virtual-cluster.ts";
 
@@ -60,21 +58,4 @@ test("a node that has lost its promises abstains until it has heard from every o
   await away.start();
   await world.until(() => abstainsIn(damaged).length === 0);
   await writeAll("with all nodes");
-});
-
-test("a node that has lost its promises abstains until the upgrade of the cluster is complete", async (t) => {
-  const { cluster, world, loseBlock } = await start(t);
-  const damaged = cluster.node(1);
-  await loseBlock(damaged);
-  const { state } = GroupReplica.prototype;
-  t.after(() => (GroupReplica.prototype.state = state));
-  GroupReplica.prototype.state = function () {
-    const real = state.call(this);
-    return { ...real, versions: new Map([...real.versions, [catalogMachine.name, 2]]) };
-  };
-  await damaged.start();
-  await world.sleep(5_000);
-  assert.deepEqual(abstainsIn(damaged), [1, 2, 3]);
-  GroupReplica.prototype.state = state;
-  await world.until(() => abstainsIn(damaged).length === 0);
 });

@@ -270,7 +270,6 @@ export class Lab {
     node.chosenTo = node.durable.base;
     const { incarnation } = node;
     node.engine = createEngine(configOf(node.id, node.life, { ...this.config, incarnation }), node.durable);
-    node.engine.allowVoteRecovery!();
     // A host tells a new engine the time before anything else.
     node.tickedMs = -1;
     this.began(node);

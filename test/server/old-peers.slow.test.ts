@@ -3,24 +3,30 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { Announcement } from "@quorate/log";
 import { createPeerTransport } from "@quorate/net/node";
 import { connect, createNode, freePorts } from "quorate";
 import { clock, closing, listening, until } from "../net/sockets.ts";
 
 const ADVICE =
-  "is older than 0.8.0: upgrade all nodes to 0.8.0 first, or stop them all and start them with the new release";
+  "is older than 0.9.0: upgrade all nodes to 0.9.0 first, or stop them all and start them with the new release";
 
-/** Listens in the place of a node, and announces what release 0.7.0 does. */
-async function startOldPeer(node: number, ports: readonly number[]) {
+const OLD_RELEASES = [
+  { release: "0.8.0", machines: [{ name: "session", versionMin: 1, versionMax: 10 }] },
+  { release: "the first 0.1.0", machines: null },
+];
+
+/** Listens in the place of a node. Without `machines`, it sends no announcement. */
+async function startOldPeer(node: number, ports: readonly number[], machines: Announcement["machines"] | null) {
   const peers = new Map(ports.map((port, index) => [index + 1, `ws://127.0.0.1:${port}`]));
   // Only node 2 is dialled, so that each link has the node under test at its other end.
   for (const other of peers.keys()) if (other !== node && other !== 2) peers.delete(other);
   const transport = createPeerTransport({ cluster: "test", node, peers, clock, seed: 1 });
-  const machines = [{ name: "session", versionMin: 1, versionMax: 9 }];
-  transport.announce(
-    { node, incarnation: 1, life: 1, unit: 0, unitAtStart: 0 },
-    { kind: "announcement", machines, limits: {}, settings: {}, addresses: [] },
-  );
+  if (machines !== null)
+    transport.announce(
+      { node, incarnation: 1, life: 1, unit: 0, unitAtStart: 0 },
+      { kind: "announcement", machines, limits: {}, settings: {}, addresses: [] },
+    );
   const heard = new Set<string>();
   transport.open(
     (from, _group, { kind }) => {
@@ -36,7 +42,7 @@ async function startOldPeer(node: number, ports: readonly number[]) {
   return { transport, heard, close };
 }
 
-test("a node refuses peers before 0.8.0, says how to upgrade, and serves once they are upgraded", async (t) => {
+test("a node refuses peers before 0.9.0, says how to upgrade, and serves once they are upgraded", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-old-peers-"));
   const ports = await freePorts(3);
   const peers = Object.fromEntries(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
@@ -60,17 +66,25 @@ test("a node refuses peers before 0.8.0, says how to upgrade, and serves once th
 
   // Node 1 dials node 2, which dials node 3.
   await Promise.all([nodes[0]!.close(), nodes[2]!.close()]);
-  const oldPeers = await Promise.all([1, 3].map((id) => startOldPeer(id, ports)));
-  try {
-    for (const id of [1, 3]) {
-      await until(() => logged.some((line) => line.endsWith(`node ${id} ${ADVICE}`)));
-      const { unreachablePeers } = nodes[1]!.status();
-      assert.ok(unreachablePeers?.includes(`node ${id} ${ADVICE}`), unreachablePeers);
+  for (const { release, machines } of OLD_RELEASES) {
+    const oldPeers = await Promise.all([1, 3].map((id) => startOldPeer(id, ports, machines)));
+    try {
+      // The old node gets the whole advice.
+      await until(() => oldPeers[0]!.transport.status()[0]!.why === `node 1 ${ADVICE}`);
+      await until(() => (oldPeers[1]!.transport.counters()["links-lost"] ?? 0) > 0);
+      for (const id of [1, 3]) {
+        await until(() => logged.some((line) => line.endsWith(`node ${id} ${ADVICE}`)));
+        await until(() => nodes[1]!.status().unreachablePeers?.includes(`node ${id} ${ADVICE}`) === true);
+      }
+      for (const { heard } of oldPeers)
+        assert.deepEqual(
+          [...heard].filter((kind) => kind !== "announcement"),
+          [],
+          release,
+        );
+    } finally {
+      await Promise.all(oldPeers.map(({ close }) => close()));
     }
-    assert.equal(oldPeers[0]!.transport.status()[0]!.why, `node 1 ${ADVICE}`, "the old node gets the whole advice");
-    for (const { heard } of oldPeers) assert.deepEqual([...heard], ["announcement"]);
-  } finally {
-    await Promise.all(oldPeers.map(({ close }) => close()));
   }
 
   [nodes[0], nodes[2]] = await Promise.all([start(1), start(3)]);

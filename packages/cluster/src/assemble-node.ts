@@ -1,5 +1,4 @@
 import type { QuorateError } from "@quorate/base";
-import { catalogMachine } from "@quorate/catalog";
 import type { ReplicaReport } from "@quorate/client";
 import { createHost, type Host, initialMembers, random48Bits, type Replica, type ReplicaOptions } from "@quorate/log";
 import type { MachineFault } from "@quorate/machine";
@@ -528,8 +527,6 @@ export class AssembledNode {
       ...hostLimits,
       ...(nodeJs === undefined ? {} : { nodeJs }),
       isStopping: () => this.#isStopping,
-      // A log with a lower version may come from a release before 0.4.0, of which a process may still run.
-      mayRegainVotes: () => (this.#replica?.state().versions.get(catalogMachine.name) ?? 0) >= 3,
       onReplayUnchecked: (what) => hooks.onWarning?.("replay-unchecked", what),
       onRelay: (from, message) => this.clients.receiveRelay(from.node, message),
       onUnknownGroup: (group) => this.keyedGroups.openUnknown(group),

@@ -241,10 +241,6 @@ class PaxosEngine implements Engine, EngineActions {
     this.core.avoidsLeading = avoids;
   }
 
-  allowVoteRecovery(): void {
-    if (this.voteRecovery !== null) this.voteRecovery.isAllowed = true;
-  }
-
   stepDown(): void {
     this.resign("asked to step down", 0);
     this.deliverLoopback();

@@ -156,11 +156,6 @@ export interface Engine {
    * full.
    */
   avoidLeading(avoids: boolean): void;
-  /**
-   * Lets this node regain its vote if it abstains (rule 5). Call it only once no process of a release before 0.4.0 can
-   * take part in the group any more, not even a removed one: it could use the lost promise to overwrite a chosen entry.
-   */
-  allowVoteRecovery?(): void;
   /** How far the standby replicas have come; `null` if this node does not lead, or the group has none. */
   readonly standby: StandbyProgress | null;
   /**

@@ -163,7 +163,7 @@ test("a refused caller gets no second try, and teaches the node no address", () 
     [helloOf(5, greetingOf(5, at(5)), { cluster: "other" }), CloseCode.wrongCluster],
     [helloOf(5), CloseCode.wrongNode],
     [helloOf(5, [encodeSender(0, senderOf(5)), encodePeerMessage(fetch(1))]), CloseCode.wrongNode],
-    [helloOf(5, greetingOf(6, at(5))), CloseCode.wrongNode],
+    [helloOf(5, greetingOf(6, at(5))), CloseCode.badFrame],
     [helloOf(3, greetingOf(6, at(3))), CloseCode.badFrame],
   ]) {
     const { transport, accept } = setUp();

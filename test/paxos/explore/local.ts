@@ -231,7 +231,6 @@ function ballotMax({ ballots, nodes }: Scope): Ballot {
 
 function started(node: number, life: number, durable: DurableState): Local {
   const engine = createEngine(configOf(node, life, { heartbeatMs: 0, electionTimeoutMs: 1e9 }), durable);
-  engine.allowVoteRecovery!();
   engine.tick(0);
   return {
     node,

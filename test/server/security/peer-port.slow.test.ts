@@ -3,9 +3,10 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { after, before, test } from "node:test";
 import { CloseCode } from "@quorate/net";
-import { encodePeerHello } from "@quorate/net/codec";
+import { encodePeerHello, encodePeerMessage, encodeSender } from "@quorate/net/codec";
 import { createPeerTransport, listen, type Listener, formatOwnerUri } from "@quorate/net/node";
 import { WebSocket } from "ws";
+import { LOG_VERSION_MAX } from "../../../packages/machine/src/contract/log-rules.ts";
 import { makeAuthority } from "../../../packages/cli/src/security/make-certificates.ts";
 import { readClientTls } from "../../../packages/server/src/security/tls-folder.ts";
 import { clock, closing, until } from "../../net/sockets.ts";
@@ -28,7 +29,14 @@ async function call(tls: string, name: string, node: number): Promise<number> {
     return (response as IncomingMessage).statusCode!;
   });
   socket.on("error", () => undefined);
-  socket.on("open", () => socket.send(encodePeerHello({ cluster: name, node, incarnation: 1, credential: "" })));
+  const machines = [{ name: "session", versionMin: 1, versionMax: LOG_VERSION_MAX }];
+  const greeting = [
+    encodeSender(0, { node, incarnation: 1, life: 1, unit: 0, unitAtStart: 0 }),
+    encodePeerMessage({ kind: "announcement", machines, limits: {}, settings: {}, addresses: [] }),
+  ];
+  socket.on("open", () =>
+    socket.send(encodePeerHello({ cluster: name, node, incarnation: 1, credential: "" }, greeting)),
+  );
   return Promise.race([refused, once(socket, "close").then(([code]) => code as number)]);
 }
 

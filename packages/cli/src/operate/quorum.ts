@@ -76,7 +76,7 @@ export function explainLostVotes(answers: readonly NodeAnswer[]): readonly strin
     return lost.map(
       (node) =>
         `node ${node} has lost its vote in the main group, so one more failure may stop all writes. ` +
-        `It regains the vote once all other voters run and any upgrade is complete. If it does not, and each group has a leader (quorate group list), ` +
+        `It regains the vote once all other voters run. If it does not, and each group has a leader (quorate group list), ` +
         `stop it, move its data folder aside, start it with --join, and run: quorate member replace ${node}`,
     );
   }

@@ -57,7 +57,6 @@ export function createReplicaContext(
     send: (from, to, message) => transport.send(group, from, to, message),
     sender,
     isStopping: () => options.isStopping?.() === true,
-    mayRegainVotes: options.mayRegainVotes,
     queuedBytes: (node) => transport.queuedBytes(node),
     diskShortage: () => context.space.shortage,
     isLogNearlyFull: () => wal.isNearlyFull,

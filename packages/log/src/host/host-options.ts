@@ -71,11 +71,6 @@ export interface HostOptions {
    * - `critical`: those that have fallen behind for this reason do not catch up even then.
    */
   readonly memoryShortage?: () => "none" | "severe" | "critical";
-  /**
-   * Returns whether replicas that have lost their promise may regain their vote (rule 5). Return true only once no
-   * process of a release before 0.4.0 is left, not even a removed or frozen one. By default, they abstain for good.
-   */
-  readonly mayRegainVotes?: () => boolean;
   /** Returns whether this node is about to close. It then tries to lead no further group. */
   readonly isStopping?: () => boolean;
   /**
@@ -234,7 +229,6 @@ const HOST_RULES: { readonly [Name in keyof Required<HostOptions>]: argument.Arg
   onUnknownGroup: optionalCallback,
   isMemoryFull: optionalCallback,
   memoryShortage: optionalCallback,
-  mayRegainVotes: optionalCallback,
   isStopping: optionalCallback,
   onHistoryTooLong: optionalCallback,
   dataBytesMax: optionalCallback,

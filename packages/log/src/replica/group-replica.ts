@@ -492,8 +492,6 @@ export class GroupReplica implements Replica {
     }
     const persisted = dispatcher.takePersisted();
     if (persisted !== null) this.#engine.persisted(persisted.seq, persisted.unit);
-    if (areTimersDue && view.damage.abstains && this.#context.mayRegainVotes?.() === true)
-      this.#engine.allowVoteRecovery?.();
     inbox.deliver(this.#engine);
     if (areTimersDue || nowMs >= this.#upkeepDueMs) this.#followResources(nowMs);
     rounds.run(nowMs, isForSlot && reads.count === 0 && !this.#isAwaited);

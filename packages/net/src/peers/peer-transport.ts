@@ -187,7 +187,7 @@ class WebSocketTransport implements PeerTransport {
         encodeProbe: () => this.#encodeProbe(),
         checkAnnouncement: (messages) => {
           this.#formerMembers.noteAlive(peer);
-          return this.#otherClusters.check(messages) ?? this.#checkRelease(messages);
+          return this.#otherClusters.check(messages) ?? this.#checkRelease(peer, messages);
         },
         node: peer,
         urls: () => this.#addresses.listCandidates(peer).map((endpoint) => endpoint + PEER_PATH),
@@ -276,8 +276,8 @@ class WebSocketTransport implements PeerTransport {
     return this.#otherClusters.describe(this.#self.node);
   }
 
-  #checkRelease(messages: readonly ReceivedMessage[]): HandshakeRefusal | null {
-    return this.#refusesOldPeers ? checkRelease(messages) : null;
+  #checkRelease(node: number, greeting: readonly ReceivedMessage[]): HandshakeRefusal | null {
+    return this.#refusesOldPeers ? checkRelease(node, greeting) : null;
   }
 
   #encodeProbe(): Uint8Array {
@@ -373,14 +373,19 @@ class WebSocketTransport implements PeerTransport {
         }
         let refusal = checkPeerHello(this.#self, hello, 0, () => true);
         if (refusal !== null) return refuse(refusal);
-        const greeting = readGreeting(bytes, hello.node);
+        let greeting: readonly ReceivedMessage[];
+        try {
+          greeting = decodePeerFrame(bytes, hello.node);
+        } catch (error) {
+          return refuse(toRefusal(error));
+        }
         refusal = this.#otherClusters.check(greeting);
         if (refusal !== null) {
           // Both sides must warn.
           socket.send(encodePeerHello({ ...this.#self, incarnation: this.#incarnation() }, this.#greeting));
           return refuse(refusal);
         }
-        refusal = this.#checkRelease(greeting);
+        refusal = this.#checkRelease(hello.node, greeting);
         if (refusal !== null) return refuse(refusal);
         // The answer must have the last address of the peer, so that a new disk can raise its version.
         this.#formerMembers.noteAlive(hello.node);
@@ -394,7 +399,7 @@ class WebSocketTransport implements PeerTransport {
           link.noteRival();
           return refuse(refusal);
         }
-        if (hello.node > this.#self.node) return this.#handleDialRequest(hello, bytes, socket, refuse);
+        if (hello.node > this.#self.node) return this.#handleDialRequest(hello, greeting, socket, refuse);
         this.#socketsWithoutHello.delete(socket);
         cancelHelloTimeout();
         linkEvents = link.adoptConnection(socket, hello, bytes);
@@ -426,19 +431,14 @@ class WebSocketTransport implements PeerTransport {
    */
   #handleDialRequest(
     { node, incarnation }: PeerHello,
-    firstFrame: Uint8Array,
+    greeting: readonly ReceivedMessage[],
     socket: Socket,
     closeSocket: (refusal: HandshakeRefusal) => void,
   ): void {
     const { link } = this.#peers.get(node)!;
-    try {
-      const messages = decodePeerFrame(firstFrame, node);
-      // An open link may have brought a newer announcement than this one. Only addresses have versions.
-      if (link.isOpen) this.#learnAddressesIn(messages);
-      else this.#dispatch(messages);
-    } catch (error) {
-      return closeSocket(toRefusal(error));
-    }
+    // An open link may have brought a newer announcement than this one. Only addresses have versions.
+    if (link.isOpen) this.#learnAddressesIn(greeting);
+    else this.#dispatch(greeting);
     socket.send(link.encodeHello());
     closeSocket({
       code: CloseCode.dialsBack,
@@ -490,17 +490,6 @@ class WebSocketTransport implements PeerTransport {
       this.#lastSenderItem = encodeSender(group, sender);
     }
     return this.#lastSenderItem;
-  }
-}
-
-/** Returns the messages in the first frame of a peer; none if it is invalid, which later steps of `accept` refuse. */
-function readGreeting(frame: Uint8Array, node: number): readonly ReceivedMessage[] {
-  try {
-    return decodePeerFrame(frame, node);
-  } catch (error) {
-    // `toRefusal` throws the error again if it has another cause.
-    toRefusal(error);
-    return [];
   }
 }
 

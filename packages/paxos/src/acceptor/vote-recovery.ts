@@ -52,8 +52,6 @@ interface Survey {
 }
 
 export class VoteRecovery {
-  /** See `Engine.allowVoteRecovery`. */
-  isAllowed: boolean = false;
   /** The highest ballot that any voter has reported as promised. */
   private highestPromised: Ballot = NO_BALLOT;
   /** `highestPromised` at the end of the first survey; null before. */
@@ -99,7 +97,7 @@ export class VoteRecovery {
   takePossibleSteps(): void {
     const { learner, acceptor, config } = this.core;
     const { survey } = this;
-    if (!this.isAllowed || this.leader === null || learner.pendingTakeover !== null) return;
+    if (this.leader === null || learner.pendingTakeover !== null) return;
     if (survey.polled === null && survey.bound >= 0 && learner.chosenTo >= survey.bound) {
       survey.polled = learner.membership;
       survey.askedMs = -Infinity;
@@ -123,7 +121,7 @@ export class VoteRecovery {
   state(): readonly unknown[] {
     const { number, bound, polled, answered } = this.survey;
     const progress = [number, this.readNumber, bound, polled?.slot, answered];
-    return [this.isAllowed, this.highestPromised, this.lostBallotMax, this.leader, this.leaderBallot, progress];
+    return [this.highestPromised, this.lostBallotMax, this.leader, this.leaderBallot, progress];
   }
 
   private beginRead(): void {

@@ -103,8 +103,6 @@ export interface ReplicaContext {
    * the replica of that group has started on this node.
    */
   mainMembers(): Members | null;
-  /** See `HostOptions.mayRegainVotes`. */
-  readonly mayRegainVotes?: (() => boolean) | undefined;
   /** Called when the engine reports that this replica was removed from its group. */
   onRemoved(): void;
   /** See `ReplicaOptions`. */
