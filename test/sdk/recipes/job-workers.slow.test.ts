@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queue, typed } from "@quorate/app";
-import { QuorateError } from "@quorate/base";
-import { dueMark, JobKeys, jobName, kvCodecs, operation } from "@quorate/kv";
+import { dueMark, JobKeys, jobName, operation } from "@quorate/kv";
 import { jobQueue } from "../../../packages/sdk/src/recipes/index.ts";
 import { startCluster, type VirtualClient } from "../../cluster/virtual-cluster.ts";
 
@@ -209,23 +208,6 @@ test("what a worker reads does not grow with the jobs that are due later", async
   const [few, many] = [await countBytes(300), await countBytes(1_500)];
   assert.ok(few > 0 && many < 1.2 * few, `${few} and ${many} bytes`);
 });
-
-for (const code of ["BAD_COMMAND", "DENIED"] as const)
-  test(`if a node answers the query about a queue with ${code}, as 0.8.0 does, a worker scans the keys`, async (t) => {
-    const { cluster, q, jobs, runs, work, untilRuns } = await start(t);
-    await addReminders(q, 20, [1_000, 2_000]);
-    await jobs.add("quick");
-    const worker = cluster.connect();
-    const read = worker.client.read.bind(worker.client);
-    t.mock.method(worker.client, "read", (machine, query, options) =>
-      machine === "kv" && kvCodecs.query.decode(query).kind === "queue"
-        ? Promise.reject(new QuorateError(code, "unknown query", { outcome: "not-applied" }))
-        : read(machine, query, options),
-    );
-    work({}, worker);
-    await untilRuns(3, 3_000);
-    assert.ok(runs.every(({ data }) => data === "quick"));
-  });
 
 test("a failed job that is put back still keeps the next job of its key waiting", async (t) => {
   const { world, jobs, runs, work, untilRuns } = await start(t);

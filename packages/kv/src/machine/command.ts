@@ -263,7 +263,7 @@ export type Query =
 /**
  * Reads one page from the index of a job queue, as a `RangeDone`. `free` lists the keys of the jobs that are neither
  * claimed nor delayed, after the key `after`. `marks` lists the earliest due marks, by date. An empty page with a cursor
- * means that the index is being built: ask again. Nodes up to 0.8.0 do not know this query.
+ * means that the index is being built: ask again.
  */
 export interface QueueQuery {
   readonly kind: "queue";
