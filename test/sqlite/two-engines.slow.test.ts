@@ -1,5 +1,5 @@
 /**
- * Two real versions of SQLite, as during an upgrade. One replica is of 0.8.0, and runs on `QUORATE_OLD_SQLITE_NODE`: a
+ * Two real versions of SQLite, as during an upgrade. One replica is of 0.9.0, and runs on `QUORATE_OLD_SQLITE_NODE`: a
  * Node 24 from 24.10 on whose SQLite is older than 3.52.
  */
 import assert from "node:assert/strict";
@@ -9,11 +9,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startTestCluster } from "quorate";
-import { NINTH_RELEASE, useRelease, withoutHistory } from "../compat/releases.ts";
+import { TENTH_RELEASE, useRelease, withoutHistory } from "../compat/releases.ts";
 import { exampleFolder } from "../docs/run-examples.ts";
 
 const OLD_NODE = process.env["QUORATE_OLD_SQLITE_NODE"];
-const skip = OLD_NODE === undefined ? "needs QUORATE_OLD_SQLITE_NODE" : withoutHistory(NINTH_RELEASE);
+const skip = OLD_NODE === undefined ? "needs QUORATE_OLD_SQLITE_NODE" : withoutHistory(TENTH_RELEASE);
 
 const REPLICA = `import { connect } from "quorate";
   import { replicateSqlite } from "quorate/sqlite";
@@ -40,7 +40,7 @@ test("replicas with two versions load a snapshot exactly where a call stores oth
   await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
   await using folder = exampleFolder();
   const oldProject = join(folder.path, "old");
-  useRelease(NINTH_RELEASE, oldProject);
+  useRelease(TENTH_RELEASE, oldProject);
   // Without a manifest of its own, the name "quorate" could refer to the package around the project.
   writeFileSync(join(oldProject, "package.json"), "{}");
   function start(execPath: string, project: string) {

@@ -221,10 +221,10 @@ test("a call with a plain list is refused, appends nothing, and names a form tha
   await replica.close();
 });
 
-test("the lists of a replica of 0.8.0 are applied, and its fence changes nothing", async (t) => {
+test("the lists that 0.8.0 has stored are applied, and its fence changes nothing", async (t) => {
   const { q, warnings, storeOf, open } = await start(t);
   const store = storeOf("old.db");
-  const old = await open("old.db", { ...store, [STORE_VERSIONS]: { ...store[STORE_VERSIONS], checkCall: undefined } });
+  const old = await open("old.db", { ...store, [STORE_VERSIONS]: { ...store[STORE_VERSIONS], checkCall() {} } });
   await old.call([["CREATE TABLE t (a)"], ["INSERT INTO t VALUES (?)", "listed"], [LOCAL_DATE]]);
   assert.match((await old.call(FENCE)).error, /sqlite_source_id/u);
   const keys = q.tenants("log.db").at("snapshots");

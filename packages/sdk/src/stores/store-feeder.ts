@@ -363,7 +363,7 @@ export class StoreFeeder<Command, Result> {
       this.#lineage.requireCurrent(this.#store.position);
       this.witness?.noteApplied(first);
       this.#handover.noteApplied(first, clock.nowMs() - beganMs);
-      this.#failedCommands.note(first, this.#store.versions?.errorOf?.(results[0]));
+      this.#failedCommands.note(first, this.#store.versions?.errorOf(results[0]));
       this.#listener.applied(batch, results);
       this.#keeper.noteApplied(batch);
       this.#auditor.noteApplied(batch, this.#lineage.isSeeded);
@@ -460,10 +460,8 @@ export class StoreFeeder<Command, Result> {
       hasSnapshots,
       digestVersion: hasDigest && !isOutvoted ? digestVersion : null,
       holds: this.#loader.holds,
-      audits: true,
       awaitsSnapshot: this.state.current === "awaiting-snapshot",
       silentEngine: this.#handover.silentEngine,
-      publishesOutcomes: this.witness !== null,
       engine: versions?.engine,
       format: versions?.format,
     };

@@ -111,7 +111,7 @@ function storeMethods(connection: LogConnection, appenderOf: AppenderOf): Pick<Q
         throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
       }
       const [log, guarded] = [new StoredLog(connection, name), new GuardedStore(name, store)];
-      guarded.versions?.requireData?.();
+      guarded.versions?.requireData();
       await guarded.open();
       try {
         const isEmpty =

@@ -108,7 +108,7 @@ export class RunningReplica<Command, Result> {
   }
 
   async call(command: Command, options: CallOptions = {}): Promise<Result> {
-    this.#versions?.checkCall?.(command);
+    this.#versions?.checkCall(command);
     const tag = tagOfCall(this.#log.connection.newId(), this.#versions);
     const remaining = this.#limitTime(options);
     const applied = new Promise<Result>((resolve, reject) => this.#calls.set(tag, { remaining, resolve, reject }));

@@ -23,7 +23,7 @@ export interface Seal {
   readonly checksum: string;
   /** See `Suspicions`. */
   readonly note?: string;
-  /** That of the process that has closed the file. 0.8.0 neither writes nor reads it. */
+  /** That of the process that has closed the file. Seals that were stored before 0.9.0 lack it. */
   readonly engine?: string;
 }
 

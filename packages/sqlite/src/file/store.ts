@@ -106,7 +106,7 @@ export class FileKeeper {
       format: FORMAT_MAX,
       formatOf,
       checkCall,
-      codes: { conflict: RESULT.busySnapshot, rejected: RESULT.error },
+      codes: { rejected: RESULT.error },
       hasOutcome,
       errorOf: (result) => (result as SqlCommandResult | undefined)?.error,
       rehearse: (command, engine, hash = null) =>

@@ -1,8 +1,8 @@
 /**
  * Binds the idempotency key of a transaction's function to the option `request`.
  *
- * The digests are in an ordinary table, which the last step of the transaction writes. So replicas need no rule for them,
- * and the stored result is what a client of 0.8.0 reads. A result without a digest matches every request.
+ * The digests are in an ordinary table, which the last step of the transaction writes. So replicas need no rule for them.
+ * A result without a digest, as stored before 0.9.0, matches every request.
  */
 import { createHash } from "node:crypto";
 import { QuorateError } from "@quorate/base";

@@ -5,7 +5,7 @@ import type { StoreCustody, Suspicion } from "@quorate/sdk";
 const KEPT_MAX = 1000;
 
 /**
- * Part of the seal's format. 0.8.0 knows `touched`, and takes any other note for `unaudited`.
+ * Part of the seal's format.
  * - `unaudited`: no reason for doubt, but no second replica has confirmed the data either.
  * - `doubted`: the file must be compared before it serves.
  * - `touched`: the same, and the user has not yet been warned that another program may have changed it.

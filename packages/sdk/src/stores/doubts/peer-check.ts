@@ -42,8 +42,7 @@ export class PeerCheck {
     const { keys, store, standing, isReadOnly, warnOfWrite } = this.#parts;
     if (!store.hasDigest) return;
     // This replica may be the second opinion that another one lacks.
-    if ([...(await this.#comparer.listVoters()).values()].some(({ isSuspect }) => isSuspect === true))
-      this.#isAuditOwed = true;
+    if ([...(await this.#comparer.listVoters()).values()].some(({ isSuspect }) => isSuspect)) this.#isAuditOwed = true;
     for (let failures = 0; !keys.signal.aborted;) {
       this.#changed = new AbortController();
       if (isReadOnly()) standing.noteAlone();

@@ -11,17 +11,14 @@ export interface StoreVersions {
   readonly format: number;
   /** Returns null for a value that names no format. */
   formatOf(command: unknown): number | null;
-  /** Throws for a command that only stored logs may have. A store of 0.8.0, from another copy of the package, lacks this. */
-  checkCall?(command: unknown): void;
-  /**
-   * `rejected`: the engine may not know the SQL. `conflict`: a transaction has not given the results that its caller
-   * saw. Only a replica of 0.8.0, from another copy of the package, reads `conflict`.
-   */
-  readonly codes: { readonly conflict: number; readonly rejected: number };
+  /** Throws for a command that only stored logs may have. */
+  checkCall(command: unknown): void;
+  /** `rejected`: the engine may not know the SQL. */
+  readonly codes: { readonly rejected: number };
   /** False for a command that the engine does not run. */
   hasOutcome(command: unknown): boolean;
-  /** Returns the message of a result that stands for a failure. A store of 0.8.0, from another copy of the package, lacks this. */
-  errorOf?(result: unknown): string | undefined;
+  /** Returns the message of a result that stands for a failure. */
+  errorOf(result: unknown): string | undefined;
   /** Compares a dry run of the next command with the `hash` that it has on `engine`, if that is known. */
   rehearse(command: unknown, engine: string, hash?: string | null): Doubt | null;
   /** Holds for the next `apply`, which gets one entry. */
@@ -32,12 +29,11 @@ export interface StoreVersions {
   takeSuspicions(): readonly Suspicion[];
   /** An audit has refuted all that were taken. Otherwise the store raises one again at its next start. */
   clearSuspicions(): void;
-  /** A store of 0.8.0, from another copy of the package, lacks the following. */
-  readonly custody?: StoreCustody;
-  /** Whether `engine` names less than the engine of this store, and nothing else, as that of a caller of 0.8.0 may. */
-  mayBeOwn?(engine: string): boolean;
+  readonly custody: StoreCustody;
+  /** Whether `engine` names less than the engine of this store, and nothing else, as in the stored entries of 0.7.0 and 0.8.0. */
+  mayBeOwn(engine: string): boolean;
   /** Throws unless `open` would find existing data. A seed asks first. */
-  requireData?(): void;
+  requireData(): void;
 }
 
 /** What a built-in store does itself while its data are in doubt (log rules 26 and 29). */

@@ -103,9 +103,6 @@ export class BallotCount {
     const votes = await this.#keys.list<Vote>(votesOf(comparison));
     // A replica that may only read has not stored its vote.
     votes.set(ownId, ownVote);
-    // An outvoted replica of 0.8.0 goes on voting.
-    for (const [id, vote] of votes)
-      if (voters.get(id)?.state === "outvoted") votes.set(id, { ...vote, isSuspect: true });
     const tally = countVotes(votes.values(), ownVote.digest);
     return {
       ...tally,

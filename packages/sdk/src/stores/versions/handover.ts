@@ -69,7 +69,7 @@ export class Handover {
     const { entry, engine } = inquiry;
     const known = await this.#outcomes.find(entry);
     const isGivenUp = known === null && entry.index <= (this.#givenUpTo.get(engine) ?? 0);
-    const mayBeOwn = this.#parts.store.versions!.mayBeOwn?.(engine) ?? false;
+    const mayBeOwn = this.#parts.store.versions!.mayBeOwn(engine);
     if (isGivenUp && mayBeOwn) return null;
     if (isGivenUp && (await inquiry.findDoubt()) === null) return this.#applyUnverified(inquiry, null);
     const outcome = known ?? (await this.#awaitOutcome(inquiry));
