@@ -1,7 +1,7 @@
 /** The commands of the model of tables, for one caller with the client of any release. */
 import * as v from "valibot";
 import { PLACES, SIZE_INDEXES, TABLES } from "../../model/tables/commands.ts";
-import { collect, perform, WITHOUT_MARKERS } from "../../model/tables/perform.ts";
+import { collect, perform } from "../../model/tables/perform.ts";
 
 /** It converts `size`, drops `extra`, and has a default for `due`. */
 const CONVERTING = v.object({
@@ -17,11 +17,9 @@ const CONVERTING = v.object({
 
 export class TableClient {
   readonly #q;
-  readonly #calls;
   #stamp = 0;
 
-  constructor(library, q) {
-    this.#calls = "range" in library ? undefined : WITHOUT_MARKERS;
+  constructor(_library, q) {
     this.#q = q;
   }
 
@@ -39,12 +37,8 @@ export class TableClient {
 
   async transact(release: number, parts, { key, throws }) {
     const stamp = (this.#stamp += 100);
-    // A function that throws may do so in the trial run, whose numbers skip the keys of records. And if no write follows
-    // a number that is taken, the last release skips it, while this one refuses the transaction.
-    const isComparable = ([place, [method]], at: number) =>
-      method !== "nextNumber" ||
-      (!throws &&
-        parts.slice(at).some(([each, [name]]) => each === place && ["put", "insert", "update"].includes(name)));
+    // A function that throws may do so in the trial run, whose numbers skip the keys of records.
+    const isComparable = ([, [method]]) => method !== "nextNumber" || !throws;
     const run = async (tx) => {
       this.#stamp = stamp;
       const answers = [];
@@ -87,6 +81,6 @@ export class TableClient {
     if (!this.#definitions.has(id)) this.#definitions.set(id, this.definitionOf(name, release));
     const handle = scope.table(this.#definitions.get(id)).at(tenant);
     if (method === "put" || method === "insert") parameters[0] = { ...parameters[0], stamp: ++this.#stamp };
-    return perform(handle, [method, ...parameters], undefined, this.#calls);
+    return perform(handle, [method, ...parameters]);
   }
 }

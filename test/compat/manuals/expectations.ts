@@ -4,6 +4,8 @@ import { lacksPostgres, lacksRedis } from "../../sim/databases/servers.ts";
 export interface Expectation {
   /** The default is what the page shows, or nothing. */
   readonly prints?: string | RegExp;
+  /** It shows how a search finds a bug: it ends with the exit code 1, and reports this. */
+  readonly findsBug?: RegExp;
   /** It runs until it is stopped, which happens once it has printed everything. */
   readonly isEndless?: true;
   /** It takes up to a minute, so an abridged run leaves it out. */
@@ -12,8 +14,8 @@ export interface Expectation {
   readonly skip?: string | false;
   /** Code that provides what the example takes for granted. */
   readonly prelude?: string;
-  /** The expression of a machine that it presumes on the nodes. It then gets a cluster of its own. */
-  readonly machine?: string;
+  /** The machines that it presumes on the nodes, as expressions by their names. It then gets a cluster of its own. */
+  readonly machines?: Readonly<Record<string, string>>;
   /** Why it cannot run as it stands, and the change with which it runs. */
   readonly edit?: { readonly why: string; readonly from: string; readonly to: string };
   /** A cluster of its own keeps it from the queues and keys that other pages use under the same names. */
@@ -39,14 +41,7 @@ const THEATRE = `import { connect } from "quorate"; import { replicateSqlite, sq
   const SELL = "INSERT INTO seats (seat, owner) VALUES (?, ?)";`;
 const IDLE_SERVER = 'import { createServer } from "node:http"; createServer((_, reply) => reply.end()).listen(80);';
 const ONE_SEED = {
-  prints: lines("no failure"),
   edit: { why: "it searches for a minute", from: "simulate({", to: "simulate({ seeds: 1," },
-};
-/** The upgrade step of a program that reads a failure from the result. */
-const FINDS_FAILURE = {
-  why: "simulate rejects at a failure",
-  from: "await simulate(",
-  to: 'await (await import("quorate/sim")).findFailure(',
 };
 const TESTS_PASS = { prints: /(?:#|ℹ) pass [1-9]\d*\n(?:#|ℹ) fail 0\n/u };
 const MAIL = { prints: lines("send a mail to ann@example.org"), isEndless: true, needs: "own cluster" } as const;
@@ -65,7 +60,7 @@ const SERVICE = {
  */
 export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "guide/keyspaces 0": { prints: lines("2027/1", "2027/2", "[ '1', 'unread' ]", "[ 'mail', 'orders' ]", "ann") },
-  "README 2": { prints: lines("hello", "a token: true") },
+  "README 2": { prints: lines("written: true") },
   "guide/actors 0": { prints: lines("charging visa for order-17", "thank you", "paid already") },
   "guide/client": { prints: lines("the key is gone: put it again") },
   "guide/keys": {
@@ -87,22 +82,8 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   },
   "guide/queues 0": { prints: lines("You owe 100", "{ owed: 101 }") },
   "guide/queues 1": { prints: lines("true", "false") },
-  "guide/applications 1": {
-    prints: lines("300", "false"),
-    edit: {
-      why: "a key needs a request",
-      from: '{ idempotencyKey: "request 1" }',
-      to: '{ idempotencyKey: "request 1", request: "invoice" }',
-    },
-  },
-  "guide/tables 0": {
-    prints: lines("order", "2"),
-    edit: {
-      why: "bounds need range",
-      from: '{ lt: new Date("2030-01-07") }',
-      to: '(await import("quorate")).range({ lt: new Date("2030-01-07") })',
-    },
-  },
+  "guide/applications 1": { prints: lines("300", "false") },
+  "guide/tables 0": { prints: lines("order", "2") },
   "guide/transactions 0": { prints: lines("1") },
   "guide/leader-election 0": { prints: lines("this process leads"), isEndless: true },
   "guide/live-config 0": { prints: lines("grey") },
@@ -116,15 +97,11 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "guide/service-discovery": { prints: /^now: \[ '(127\.0\.0\.1:\d+)' \]\nhttp:\/\/\1\/\n$/u },
   "guide/logs 0": { prints: lines("1", "1 A1", "2 A2", "1") },
   "guide/logs 1": { prints: lines("1", "1", "2") },
-  "guide/processes 0": {
-    prints: /^U1 in seed \d+: both "value of [pq]" and "value of [pq]" are chosen\n/u,
-    edit: FINDS_FAILURE,
-  },
+  "guide/processes 0": { findsBug: /U1 in seed \d+: both "value of [pq]" and "value of [pq]" are chosen\n/u },
   "guide/processes 1": {
     edit: { why: "no node of the test has that address", from: '["127.0.0.1:7001"]', to: "globalThis.endpoints" },
   },
-  "guide/processes 2": { prints: /^U1 in seed \d+: 2 mails were sent\n/u, edit: FINDS_FAILURE },
-  "guide/processes 3": { prints: lines("no failure") },
+  "guide/processes 2": { findsBug: /U1 in seed \d+: 2 mails were sent\n/u },
   "guide/sqlite 0": { prints: lines("UNIQUE constraint failed: seats.seat", "[ { seat: 'A1' } ]") },
   "guide/sqlite 1": { prelude: THEATRE },
   "guide/sqlite 2": { prints: lines("[ 'add prices', 'set prices' ]"), prelude: THEATRE },
@@ -132,35 +109,34 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "reference/sqlite 0": { prelude: THEATRE },
   "guide/stores 0": { prints: lines("5", "5") },
   "guide/stores 1": TESTS_PASS,
-  "guide/simulate 0": { prints: /^U1 in seed \d+: the accounts hold -1 together\n/u, edit: FINDS_FAILURE },
-  "guide/simulate 1": { prints: lines("null") },
+  "guide/simulate 0": { findsBug: /U1 in seed \d+: the accounts hold -1 together\n/u },
+  "guide/long-searches 0": { findsBug: /U1 in seed \d+: \d+ cents were (?:rounded|booked twice)\n/u },
   "low-level/paxos-engine 1": { prints: lines("hello | hello | hello", "hello,again | hello,again | hello,again") },
   "low-level/dates-and-effects 1": { prints: lines("Ann has lost seat A1"), needs: "own cluster" },
-  "low-level/job-queue 0": MAIL,
+  "low-level/dates-and-effects 3": { prints: lines("1 500", "2 750"), needs: "own cluster" },
+  "guide/job-queue 0": MAIL,
   "low-level/keyed 1": { prints: lines("1", "2", "1", "[ 'Ann', 'Ben' ]", "bar", "lobby") },
   "low-level/keyed 2": { prints: lines("Map(1) { 'bar' => [ 'Eve' ] }") },
-  "low-level/once-per 0": {
+  "guide/once-per 0": {
     prints: lines("write the report", "it ran here", "it has run in this period, or runs elsewhere now"),
   },
   "low-level/own-transport-and-storage 0": { prints: lines("1", "3", "6") },
   "low-level/own-transport-and-storage 1": TESTS_PASS,
   "low-level/transactions 1": { prints: lines("[ 70, 30 ]", "not enough money", "65", "true"), needs: "own cluster" },
-  "guide/your-own-machine 2": { prints: lines("count is 1", "count is 3", "count is 6") },
+  "guide/your-own-machine 2": TESTS_PASS,
+  "guide/your-own-machine 3": { prints: lines("count is 1", "count is 3", "count is 6") },
   "operating/application 0": { prints: lines("{ owed: 0 }"), needs: "tls" },
   "operating/security 0": {
     needs: "tls",
     prelude: 'import { connect } from "quorate"; import { readFile } from "node:fs/promises";',
     edit: { why: "it is a fragment", from: "});", to: '}); await q.kv.get("greeting");' },
   },
-  "README 1": { prints: lines("1"), needs: "own cluster" },
+  "README 1": { prints: lines("sold 6"), needs: "own cluster" },
   "README 3": {
     ...SERVICE,
     edit: { ...SERVICE.edit, from: "listen(3000)", to: `${SERVICE.edit.to}); await new Promise(() => {})` },
   },
-  "README 4": {
-    prints: /an order was charged twice/u,
-    prelude: 'process.on("uncaughtException", (error) => console.log(error.message)); // it shows a failing test',
-  },
+  "README 4": { findsBug: /U1 in seed \d+: an order was charged twice\n/u },
   "guide/embedding": {
     prints: /^voters: \D*1\D+2\D+3\D+4\D*$.*^voters: \D*1\D+2\D+3\W*$.*^after the deploy: hello$/msu,
   },
@@ -179,6 +155,7 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
       "two more of three: null",
     ),
   },
+  "guide/leases": { prints: lines("held: true", "time to work: true", "released: true false", "the same lease: true") },
   "reference/locks": {
     prints: lines(
       "valid: true",
@@ -194,20 +171,25 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "guide/sqlite-orms 0": { prints: lines("{ id: 1, name: 'Ann' }") },
   "guide/sqlite-orms 1": { prints: lines("[ { name: 'Ann' } ]") },
   "guide/web-services 0": SERVICE,
-  "guide/web-services 1": { prints: /^U1 in seed \d+: "\/charge\/.*" has happened twice/u, edit: FINDS_FAILURE },
+  "guide/web-services 1": { findsBug: /U1 in seed \d+: "\/charge\/.*" has happened twice/u },
   "guide/large-states 1": { prints: lines("500", "500", "500", "500"), needs: "own cluster" },
   "guide/testing-your-machine": TESTS_PASS,
   "guide/your-own-machine 1": {
-    prints: lines("booked", "taken by Ann", "PersistentMap(1) { 'A1' => 'Ann' }", "free: [ 'A2' ]"),
+    prints: lines("booked", "{ code: 'TAKEN', data: { by: 'Ann' } }", "Ann", "{ seat: 'A1', name: 'Ann' }"),
+    needs: "own cluster",
   },
   "guide/databases 0": SERVICE,
-  "guide/databases 1": {
-    prints: /^U1 in seed \d+: the counter has lost a like/u,
-    skip: lacksPostgres,
-    edit: FINDS_FAILURE,
-  },
+  "guide/databases 1": { findsBug: /U1 in seed \d+: the counter has lost a like/u, skip: lacksPostgres },
   "guide/simulated-files 0": { ...SERVICE, edit: { ...SERVICE.edit, from: "listen(80" } },
-  "guide/simulated-files 1": { prints: /SyntaxError[^]*loses power/u, edit: FINDS_FAILURE },
+  "guide/simulated-files 1": { findsBug: /SyntaxError[^]*loses power/u },
+  "reference/idempotency-keys 0": {
+    machines: {
+      bank: 'fromReducer({ name: "bank", version: 1, initial: 0, commands: { deposit: (sum) => [sum, null] } })',
+      rooms: 'keyed(fromReducer({ name: "rooms", version: 1, initial: 0, apply: (sum) => [sum, null] }))',
+    },
+    prelude: `import { connect } from "quorate"; import { bank, rooms } from "./presumed.mjs";
+    const [q, requestId] = [connect(), "request 1"];`,
+  },
   "reference/api/actors 0": {
     prelude: `import { createServer } from "node:http"; import { freePorts, serveActors } from "quorate";
     const [port] = await freePorts(1);
@@ -216,11 +198,7 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
     createServer(worker.handler).listen(port, "127.0.0.1");`,
   },
   "reference/api/actors 1": {
-    edit: {
-      why: "a worker refuses plain HTTP beyond loopback, and its port may be taken",
-      from: 'http://10.0.0.7:8080/" });\ncreateServer(worker.handler).listen(8080, "10.0.0.7")',
-      to: 'http://127.0.0.1:8080/" });\ncreateServer(worker.handler).listen(0, "127.0.0.1")',
-    },
+    edit: { why: "its port may be taken", from: "listen(8080", to: "listen(0" },
   },
   "reference/api/backups 0": {},
   "reference/api/backups 1": {},
@@ -246,17 +224,22 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "reference/api/connection 4": { prints: lines("5"), needs: "own cluster" },
   "reference/api/connection 5": { prelude: createDatabase("existing.db", "seats"), needs: "own cluster" },
   "reference/api/keyed-machines 0": {
-    machine:
-      'keyed(fromReducer({ name: "visits", version: 1, initial: 0, apply: (sum, add) => [sum + add, sum + add] }))',
+    machines: {
+      visits:
+        'keyed(fromReducer({ name: "visits", version: 1, initial: 0, apply: (sum, add) => [sum + add, sum + add] }))',
+    },
   },
   "reference/api/keyed-machines 1": {
     prints: lines("false"),
     isEndless: true,
-    machine:
-      'fromReducer({ name: "stock", version: 1, initial: 0, apply: (n) => [n, null], query: (n, wanted) => n >= wanted })',
+    machines: {
+      stock:
+        'fromReducer({ name: "stock", version: 1, initial: 0, commands: { add: (n) => [n, null] }, queries: { has: (n, wanted) => n >= wanted } })',
+    },
   },
   "reference/api/keys 0": { prints: /^users\/ann online$/mu },
   "reference/api/locks 0": { prints: /^write the report with the fencing token \d+\n$/u },
+  "reference/api/locks 1": { prints: /^work with the fencing token \d+\n$/u },
   "reference/api/logs 0": { prints: /value: 'A1'/u },
   "reference/api/node 0": { prelude: inFolder("node") },
   "reference/api/node 1": {
@@ -298,12 +281,13 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
     },
   },
   "reference/api/sim 0": ONE_SEED,
-  "reference/api/sim 1": {
+  "reference/api/sim 1": { edit: { ...ONE_SEED.edit, from: "findFailure({", to: "findFailure({ seeds: 1," } },
+  "reference/api/sim 2": {
     ...ONE_SEED,
     skip: lacksPostgres,
     prelude: writeFile("schema.sql", "CREATE TABLE posts (id int)") + writeFile("server.mjs", IDLE_SERVER),
   },
-  "reference/api/sim 2": { ...ONE_SEED, skip: lacksRedis, prelude: writeFile("worker.mjs", IDLE_SERVER) },
+  "reference/api/sim 3": { ...ONE_SEED, skip: lacksRedis, prelude: writeFile("worker.mjs", IDLE_SERVER) },
   "reference/api/sqlite 0": {
     prelude: 'await (await replicateSqlite(connect(), "shop", "other.db")).exec("CREATE TABLE seats (name)");',
   },
@@ -316,4 +300,5 @@ export const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
   "reference/api/sqlite 5": { prelude: createDatabase("existing.db", "seats"), needs: "own cluster" },
   "reference/api/suite 0": TESTS_PASS,
   "reference/api/suite 1": TESTS_PASS,
+  "reference/api/tables 1": { prints: lines("0") },
 };

@@ -7,7 +7,7 @@ import { transformSync } from "esbuild";
 import { ROOT } from "../releases.ts";
 
 /** The blocks of these pages continue each other. */
-const JOINED_PAGES = /\/(?:client|embedding|keys|locks|service-discovery|testing-your-machine)\.md$/u;
+const JOINED_PAGES = /\/(?:client|embedding|keys|leases|locks|service-discovery|testing-your-machine)\.md$/u;
 const BLOCK = /^```[tj]s\n(.*?)^```/gmsu;
 const OWN_IMPORT = /^import \{ (\w+).* from "\.\/(\w+)\.(?:ts|mjs)";$/gmu;
 /** The modules that other pages import too. */
@@ -52,6 +52,11 @@ export function readPrograms(commit: string | null): readonly Program[] {
       return [{ name: page, source, modules: {} }];
     }
     if (page.endsWith("changing-your-machine")) return readVersions(page, text, blocks);
+    if (page === "operating/machine-commands") {
+      // The second block has the members of the next version of the machine.
+      const sources = [blocks[0]!, blocks[0]!.replace("  version: 1,\n", blocks[1]!)];
+      return sources.map((source, index) => ({ name: `${page} ${index}`, source, modules: {} }));
+    }
     return blocks.map((source, index) => {
       const modules = Array.from(source.matchAll(OWN_IMPORT), ([, name, file]) => [
         file,

@@ -30,9 +30,7 @@ export class Project {
     this.#bed = new Testbed(scope);
     mkdirSync(this.#pathOf("node_modules"));
     symlinkSync(ROOT, this.#pathOf("node_modules/quorate"));
-    // The manual of 0.8.0 is written for version 4.
-    symlinkSync(join(ROOT, "node_modules/fast-check-4"), this.#pathOf("node_modules/fast-check"));
-    for (const library of ["drizzle-orm", "kysely", "pg"])
+    for (const library of ["drizzle-orm", "fast-check", "kysely", "pg", "zod"])
       symlinkSync(join(ROOT, "node_modules", library), this.#pathOf(`node_modules/${library}`));
     const ofClients = programs.filter(({ source }) => !/createNode|processes:|quorate\/paxos/u.test(source));
     this.#modules = Object.assign({}, ...ofClients.map(({ modules }) => modules));
@@ -41,7 +39,9 @@ export class Project {
 
   /** Runs a program, and checks what it prints. */
   async check(program: Program, expected: Expectation): Promise<void> {
-    const { prints = program.prints ?? "", isEndless, needs } = expected;
+    const { prints = program.prints ?? "", isEndless, needs, findsBug } = expected;
+    // Pages have different modules of the same name.
+    this.#write(program.modules);
     const cluster = await this.#clusterFor(program, expected);
     const { endpoints, token } = cluster;
     const others = needs === "three clusters" || needs === "four clusters" ? [...(await this.#twoMoreClusters())] : [];
@@ -49,7 +49,7 @@ export class Project {
     const sites = [endpoints, ...others.map((other) => other.endpoints)];
     const source = await this.#adapt(program.source, expected, endpoints[0]!.split("//")[1]!);
     const globals = `Object.assign(globalThis, ${JSON.stringify({ endpoints, sites })});`;
-    this.#write({ ...program.modules, program: `${globals}\n${source}` });
+    this.#write({ program: `${globals}\n${source}` });
     const child = this.#bed.start(process.execPath, [...V8_FLAGS, "program.mjs", ...(program.args ?? [])], {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
@@ -70,7 +70,12 @@ export class Project {
     });
     const { code, stdout, stderr } = await ended;
     // An idle node still takes CPU time from the examples that follow.
-    if (needs === "own cluster" || expected.machine !== undefined) await cluster.stop!();
+    if (needs === "own cluster" || expected.machines !== undefined) await cluster.stop!();
+    if (findsBug !== undefined) {
+      assert.match(`${stdout}${stderr}`, findsBug);
+      assert.equal(code, 1);
+      return;
+    }
     assert.ok(code === 0 || (isEndless && child.signalCode === "SIGTERM"), `${stdout}${stderr}`);
     if (typeof prints === "string") assert.equal(stdout, prints, stderr);
     else assert.match(stdout, prints);
@@ -96,10 +101,11 @@ export class Project {
     return staysConnected ? `${text}\nprocess.exit();` : text;
   }
 
-  #clusterFor({ modules }: Program, { needs, machine }: Expectation): Promise<Access> {
+  #clusterFor({ modules }: Program, { needs, machines }: Expectation): Promise<Access> {
     if (needs === "tls") return (this.#securedNode ??= this.#startSecuredNode());
-    if (machine !== undefined) {
-      this.#write({ presumed: `import { fromReducer, keyed } from "quorate"; export const presumed = ${machine};` });
+    if (machines !== undefined) {
+      const exports = Object.entries(machines).map(([name, machine]) => `export const ${name} = ${machine};`);
+      this.#write({ presumed: `import { fromReducer, keyed } from "quorate"; ${exports.join("")}` });
       return this.#startClusterWith(["presumed"]);
     }
     if (needs === "own cluster") return this.#startClusterWith(Object.keys(modules));

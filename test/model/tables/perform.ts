@@ -17,8 +17,7 @@ export function select(handle, [method, ...parameters]) {
 }
 
 /** These calls also check that the drawn data itself, which a request could have sent, is refused. */
-const WITH_MARKERS = {
-  select,
+const calls = {
   async update(handle, id, changes) {
     if (Object.values(changes).includes(undefined))
       await assert.rejects(async () => handle.update(id, changes), { code: "BAD_OPTION" });
@@ -40,13 +39,6 @@ const WITH_MARKERS = {
   },
 };
 
-/** For a client that has neither `range` nor `MISSING`, and takes the drawn data as it is. */
-export const WITHOUT_MARKERS = {
-  select: (handle, [method, ...parameters]) => handle[method](...parameters),
-  update: (handle, id, changes) => handle.update(id, changes),
-  first: (handle, index, values) => handle.first(index, values),
-};
-
 export function outcomeOf(call: Promise<unknown>) {
   return call.then((answer) => ({ answers: [answer] }), refusalOf);
 }
@@ -58,7 +50,7 @@ export function refusalOf(error) {
 }
 
 /** Runs an operation on a real tenant. Afterwards, it spoils all records that it has passed or got, as a caller may. */
-export async function perform(handle, [name, ...drawn], pause = async () => {}, calls = WITH_MARKERS) {
+export async function perform(handle, [name, ...drawn], pause = async () => {}) {
   const parameters = structuredClone(drawn);
   const readPages = async (readPage, paging, wanted: number) => {
     const records = [];
@@ -78,9 +70,9 @@ export async function perform(handle, [name, ...drawn], pause = async () => {}, 
     count: (query) => handle.count(...query),
     list: (...rest) => readPages((options) => handle.list(options), ...rest),
     find: (query, ...rest) => readPages((options) => handle.find(...query, options), ...rest),
-    pages: (selection, ...rest) => readPages((options) => calls.select(handle, selection).page(options), ...rest),
-    iterate: (selection) => collect(calls.select(handle, selection)),
-    countAll: (selection) => calls.select(handle, selection).count(),
+    pages: (selection, ...rest) => readPages((options) => select(handle, selection).page(options), ...rest),
+    iterate: (selection) => collect(select(handle, selection)),
+    countAll: (selection) => select(handle, selection).count(),
   };
   try {
     const real = await (special[name] ?? handle[name])(...parameters);
