@@ -123,9 +123,7 @@ class ThreeEngines {
 
   #runAfter(ms: number, action: () => void): void {
     const atMs = this.#nowMs + Math.max(TURN_MS, ms);
-    const actions = this.#scheduled.get(atMs);
-    if (actions === undefined) this.#scheduled.set(atMs, [action]);
-    else actions.push(action);
+    this.#scheduled.getOrInsert(atMs, []).push(action);
   }
 
   #handleOutput(replica: Replica): void {

@@ -212,7 +212,7 @@ export function plotOf(rows: readonly Pick<Row, "workload" | "load" | "offered" 
   const lines = new Map<string, (readonly [number, number])[]>();
   for (const { workload, offered, successPercent } of rows.toSorted((one, other) => one.load - other.load)) {
     const { label } = WORKLOADS[workload]!;
-    lines.set(label, [...(lines.get(label) ?? []), [offered, successPercent]]);
+    lines.getOrInsert(label, []).push([offered, successPercent]);
   }
   const loads = [...new Set(rows.map(({ load }) => load))];
   const [lowest, highest] = [Math.min(...loads, ...rows.map(({ offered }) => offered)), Math.max(...loads)];

@@ -149,13 +149,12 @@ async function runAll(systems: ReadonlyMap<string, System>, options: PeersOption
       if (!isChosen(name) || !systems.has(subject)) continue;
       const hasCurve = plot !== undefined && name === CURVE.name && round === rounds;
       const curve = hasCurve ? CURVE.callers.map((each) => ({ callers: each, seconds: CURVE.seconds })) : [];
-      const bySystem = runs.get(name) ?? new Map<string, StepResult[][]>();
-      runs.set(name, bySystem);
+      const bySystem = runs.getOrInsertComputed(name, () => new Map());
       for (const [systemName, system] of systems) {
         if (![subject, "other", ...peers].includes(systemName)) continue;
         const steps = [...stepsOf(system, callers, isColdOnly), ...curve];
         const results = await measure(system, { ...load, keys, valueBytes, steps }, options.folder);
-        bySystem.set(systemName, [...(bySystem.get(systemName) ?? []), results]);
+        bySystem.getOrInsert(systemName, []).push(results);
         process.stderr.write(
           `round ${round}, ${name}, ${systemName}: ${results.map(({ opsPerSecond }) => Math.round(opsPerSecond)).join(" ")}\n`,
         );

@@ -95,7 +95,7 @@ export async function compareLibraries(
         comparison.folder,
         prefix,
       );
-      runs.set(sideName, [...(runs.get(sideName) ?? []), figures]);
+      runs.getOrInsert(sideName, []).push(figures);
       process.stderr.write(`round ${round}, ${name}, ${sideName}: ${JSON.stringify(summarize([figures]))}\n`);
     }
   }

@@ -55,8 +55,7 @@ export function replaceClockOfIntl(findDateMs: () => number | undefined): void {
   Reflect.defineProperty(prototype, "format", {
     get(this: unknown): Format {
       const format = findFormat!.call(this) as Format;
-      if (!formats.has(format)) formats.set(format, (date) => format(orNow(date)));
-      return formats.get(format)!;
+      return formats.getOrInsertComputed(format, () => (date) => format(orNow(date)));
     },
   });
   Reflect.defineProperty(prototype, "formatToParts", {

@@ -10,8 +10,8 @@ export class PrefixIndex<T> {
   }
 
   add(prefix: string, item: T): void {
-    const byPrefix = this.#byLength.get(prefix.length) ?? new Map<string, Set<T>>();
-    this.#byLength.set(prefix.length, byPrefix.set(prefix, (byPrefix.get(prefix) ?? new Set<T>()).add(item)));
+    const byPrefix = this.#byLength.getOrInsertComputed(prefix.length, () => new Map());
+    byPrefix.getOrInsertComputed(prefix, () => new Set()).add(item);
   }
 
   delete(prefix: string, item: T): void {

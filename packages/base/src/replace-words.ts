@@ -14,5 +14,5 @@ export function removeRequestIds(message: string, subject: () => string): string
 
 /** Replaces each mention of `machine`, such as `the state machine "kv"`. */
 export function replaceMachineName(message: string, machine: string, name: () => string): string {
-  return message.replace(new RegExp(`${BEFORE_MACHINE.source}"${machine}"`, "gu"), name);
+  return message.replace(new RegExp(`${BEFORE_MACHINE.source}"${RegExp.escape(machine)}"`, "gu"), name);
 }

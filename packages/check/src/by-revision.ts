@@ -122,8 +122,7 @@ function operationsByKey(
 ): ReadonlyMap<string, KeyOperations> {
   const keys: Map<string, KeyOperations> = new Map();
   for (const [index, operation] of operations.entries()) {
-    let key = keys.get(operation.key);
-    if (key === undefined) keys.set(operation.key, (key = { known: [], pendingWrites: [] }));
+    const key = keys.getOrInsert(operation.key, { known: [], pendingWrites: [] });
     if (operation.kind === "write" && operation.revision === 0)
       key.pendingWrites.push({ operation, appliedAfter: highestRepliedRevisions[index]! });
     else if (operation.kind === "write" || operation.returnedAt !== Infinity) key.known.push(operation);

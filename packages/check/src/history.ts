@@ -143,9 +143,7 @@ function asPending(operation: Operation): Operation {
 export function partitionByKey(operations: readonly Operation[]): Map<string, Operation[]> {
   const partitions: Map<string, Operation[]> = new Map();
   for (const operation of operations) {
-    const partition = partitions.get(operation.key);
-    if (partition === undefined) partitions.set(operation.key, [operation]);
-    else partition.push(operation);
+    partitions.getOrInsert(operation.key, []).push(operation);
   }
   return partitions;
 }

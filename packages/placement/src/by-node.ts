@@ -8,9 +8,7 @@ export function groupsByNode(
   const byNode = new Map<number, GroupState[]>();
   for (const group of groups) {
     for (const node of nodesOf(group)) {
-      const list = byNode.get(node);
-      if (list === undefined) byNode.set(node, [group]);
-      else list.push(group);
+      byNode.getOrInsert(node, []).push(group);
     }
   }
   return byNode;

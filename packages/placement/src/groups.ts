@@ -70,9 +70,7 @@ export function readGroups(nodes: Nodes): readonly GroupState[] {
   for (const { node, groups } of nodes.reports) {
     for (const report of groups) {
       if (report.role === "stopped") continue;
-      const replicas = byGroup.get(report.group);
-      if (replicas === undefined) byGroup.set(report.group, [{ node, report }]);
-      else replicas.push({ node, report });
+      byGroup.getOrInsert(report.group, []).push({ node, report });
     }
   }
   const groups = [...byGroup.values()]

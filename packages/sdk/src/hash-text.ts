@@ -1,5 +1,4 @@
 import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex } from "@noble/hashes/utils.js";
 
 /** Returns SHA-256. `crypto.subtle` is asynchronous, which would reorder calls, and pages without TLS lack it. */
 export function digestBytes(bytes: Uint8Array): Uint8Array {
@@ -12,5 +11,5 @@ export function digestText(text: string): Uint8Array {
 
 /** The same in hexadecimal. */
 export function hashText(text: string): string {
-  return bytesToHex(digestText(text));
+  return digestText(text).toHex();
 }

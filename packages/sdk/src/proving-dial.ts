@@ -19,8 +19,8 @@ class OpeningCalls {
   readonly #groups = new Map<number, Map<number, CallFrame>>();
 
   add(session: number, opening: CallFrame): void {
-    const calls = this.#groups.get(opening.group) ?? new Map<number, CallFrame>();
-    this.#groups.set(opening.group, calls.set(session, opening));
+    const calls = this.#groups.getOrInsertComputed(opening.group, () => new Map());
+    calls.set(session, opening);
     if (calls.size > SESSIONS_MAX) calls.delete(calls.keys().next().value!);
   }
 

@@ -30,8 +30,7 @@ export async function* listRooms(
   const byGroup = new Map<number, RangeHint[]>();
   for (const span of spans) {
     for (const range of await router.owners(machine, span, options)) {
-      if (!byGroup.has(range.group)) byGroup.set(range.group, []);
-      byGroup.get(range.group)!.push({ ...range, ...intersect(range, span) });
+      byGroup.getOrInsert(range.group, []).push({ ...range, ...intersect(range, span) });
     }
   }
   const limit = Math.min(KEY_LIST_MAX, Math.max(PAGE_MIN, Math.floor(buffered / byGroup.size)));

@@ -163,7 +163,7 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
     const changedGroups = new Set<number>();
     for (const range of await this.#findOwners(remaining)) {
       const { group } = range;
-      owned.set(group, [...(owned.get(group) ?? []), range]);
+      owned.getOrInsert(group, []).push(range);
       for (const { value, ...span } of this.#marks.overlapping(range)) {
         if (value.group === group) continue;
         // The revisions of one group mean nothing in another.

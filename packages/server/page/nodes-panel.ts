@@ -96,8 +96,7 @@ export class NodesPanel {
     this.#columns = narrowScreenQuery.matches ? CELLS_NARROW : CELLS;
     this.#slotFirst = Math.max(1, this.#newestSlot - this.#columns + 1);
     for (const node of this.#nodes) {
-      let card = this.#cards.get(node.id);
-      if (card === undefined) this.#cards.set(node.id, (card = this.#add(node.id)));
+      const card = this.#cards.getOrInsertComputed(node.id, () => this.#add(node.id));
       showFacts(card, node, cluster);
       showButtons(card, node, cluster);
     }

@@ -187,11 +187,15 @@ export class ObservedCluster {
   }
 
   #findOrAddNode(id: number, endpoint: string): ObservedNode {
-    const existingNode = this.nodes.get(id);
-    if (existingNode !== undefined) return existingNode;
-    const node = { id, endpoint, report: null, heardMs: 0, slots: new Map(), slotLast: 0, replicas: [] };
-    this.nodes.set(id, node);
-    return node;
+    return this.nodes.getOrInsertComputed(id, () => ({
+      id,
+      endpoint,
+      report: null,
+      heardMs: 0,
+      slots: new Map(),
+      slotLast: 0,
+      replicas: [],
+    }));
   }
 
   async #readProcesses(): Promise<void> {

@@ -85,8 +85,11 @@ export class UnreachablePeers {
     const peers = this.#list();
     for (const node of this.#outages.keys()) if (peers.every((peer) => peer.node !== node)) this.#outages.delete(node);
     for (const peer of peers) {
-      const outage = this.#outages.get(peer.node) ?? { sinceMs: clock.nowMs(), reported: new Set(), hasWarned: false };
-      this.#outages.set(peer.node, outage);
+      const outage = this.#outages.getOrInsertComputed(peer.node, () => ({
+        sinceMs: clock.nowMs(),
+        reported: new Set(),
+        hasWarned: false,
+      }));
       if (!this.#isLasting(peer)) continue;
       const what = this.#describe([peer]).join("; ");
       if (!outage.reported.has(what)) emit({ kind: "peer-unreachable", peer: peer.node, what });

@@ -37,8 +37,7 @@ export class RunnerFaults {
 const FAULTS = new WeakMap<Clock, RunnerFaults>();
 
 export function runnerFaultsOf(clock: Clock): RunnerFaults {
-  if (!FAULTS.has(clock)) FAULTS.set(clock, new RunnerFaults());
-  return FAULTS.get(clock)!;
+  return FAULTS.getOrInsertComputed(clock, () => new RunnerFaults());
 }
 
 let hangsBecause: string | null = null;

@@ -53,7 +53,7 @@ export class StrayFrames {
       if (past?.life !== sender.life)
         this.#pastFrames.set(from, (past = { life: sender.life, first: new Map(), latest: new Map() }));
       const key = `${to} ${group} ${message.kind}`;
-      if (!past.first.has(key)) past.first.set(key, sendAgain);
+      past.first.getOrInsert(key, sendAgain);
       past.latest.set(key, sendAgain);
     }
   }

@@ -30,8 +30,7 @@ export function guardOptionsOf(
   { id, clock }: StartingProcess,
   machines: readonly string[],
 ): NodeOptions {
-  const file = cluster.tokensFiles.get(id) ?? new TokensFile(cluster, id, machines);
-  cluster.tokensFiles.set(id, file);
+  const file = cluster.tokensFiles.getOrInsertComputed(id, () => new TokensFile(cluster, id, machines));
   return { guard: (make) => file.guard(make, clock, true), passSigner: file.passSigner };
 }
 

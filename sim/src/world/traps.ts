@@ -122,8 +122,7 @@ export function keepTraps(find: FindStandIn): void {
  */
 function trapDate(find: FindStandIn): () => void {
   const original = Date;
-  const trap = dateTraps.get(original) ?? createTrap(original, "Date");
-  dateTraps.set(original, trap);
+  const trap = dateTraps.getOrInsertComputed(original, () => createTrap(original, "Date"));
   const replace = (target: object, name: string): (() => void) => {
     let value: unknown = Reflect.get(target, name);
     const define = (owner: object, own: unknown): void =>

@@ -10,20 +10,16 @@ export function freezeContainer(container: object): void {
   if (prototype !== Array.prototype && prototype !== Object.prototype) {
     // Do nothing if an earlier call has already frozen it.
     if (!Object.isExtensible(container)) return;
-    Object.defineProperties(container, refusingMethodsOf(prototype));
+    Object.defineProperties(container, refusingMethods.getOrInsertComputed(prototype, createRefusingMethods));
   }
   Object.freeze(container);
 }
 
-function refusingMethodsOf(prototype: object): PropertyDescriptorMap {
-  const known = refusingMethods.get(prototype);
-  if (known !== undefined) return known;
+function createRefusingMethods(prototype: object): PropertyDescriptorMap {
   const names = Object.getOwnPropertyNames(prototype).filter((name) =>
     /^(add|set|delete|clear|getOrInsert)/.test(name),
   );
-  const methods = Object.fromEntries(names.map((name) => [name, { value: refuseChange }]));
-  refusingMethods.set(prototype, methods);
-  return methods;
+  return Object.fromEntries(names.map((name) => [name, { value: refuseChange }]));
 }
 
 function refuseChange(): never {

@@ -75,5 +75,5 @@ export function isList(value: object): value is ArrayLike<unknown> & Iterable<un
 function showBytes(bytes: Uint8Array): string {
   const text = readableText(bytes);
   if (text !== null && !UNPRINTABLE.test(text)) return JSON.stringify(text);
-  return `bytes ${Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+  return `bytes ${bytes.toHex()}`;
 }

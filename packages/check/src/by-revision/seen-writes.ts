@@ -117,9 +117,7 @@ export function assignSeenWrites(
   const latestFirst = pendingWrites.toSorted((a, b) => b.appliedAfter - a.appliedAfter);
   for (const each of latestFirst) {
     const { value } = each.operation;
-    const same = byValue.get(value);
-    if (same === undefined) byValue.set(value, [each]);
-    else same.push(each);
+    byValue.getOrInsert(value, []).push(each);
   }
   const puts = latestFirst.filter((each) => each.operation.value !== null);
   const assignments: Map<PendingWrite, SeenWrite> = new Map();

@@ -37,12 +37,15 @@ export function indexByKey(history: readonly ListTransaction[], findings: Findin
   for (const [index, transaction] of history.entries()) {
     const stepsByKey = new Map<string, ListStep[]>();
     for (const step of transaction.steps) {
-      if (!stepsByKey.has(step.key)) stepsByKey.set(step.key, []);
-      stepsByKey.get(step.key)!.push(step);
+      stepsByKey.getOrInsert(step.key, []).push(step);
     }
     for (const [key, steps] of stepsByKey) {
-      if (!keys.has(key)) keys.set(key, { key, appends: new Map(), reads: [] });
-      addAppends(keys.get(key)!, index, steps, transaction.invokedLine);
+      addAppends(
+        keys.getOrInsertComputed(key, () => ({ key, appends: new Map(), reads: [] })),
+        index,
+        steps,
+        transaction.invokedLine,
+      );
       if (transaction.outcome === "ok") addRead(keys.get(key)!, index, steps, findings);
     }
   }

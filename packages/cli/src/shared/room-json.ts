@@ -24,14 +24,14 @@ function checkParsed(value: unknown, depth: number): void {
 
 /** Returns `{ [field]: value }` if JSON keeps the encoded value exactly, and otherwise `{ cbor: base64 }`. */
 export function toRoomJson(field: string, bytes: Uint8Array): Readonly<Record<string, unknown>> {
-  if (bytes.length > JSON_BYTES_MAX) return { cbor: Buffer.from(bytes).toString("base64") };
+  if (bytes.length > JSON_BYTES_MAX) return { cbor: bytes.toBase64() };
   try {
     const value = decodeWithMaps(bytes);
     if (Buffer.compare(encodeWithMaps(parseRoomJson(JSON.stringify(value))), bytes) === 0) return { [field]: value };
   } catch {
     // The value has a bigint or shared references, or is undefined.
   }
-  return { cbor: Buffer.from(bytes).toString("base64") };
+  return { cbor: bytes.toBase64() };
 }
 
 /** Like `parseRoomJson`, for a text that a user has written. Also throws for a decimal that would be rounded. */

@@ -105,8 +105,7 @@ export class RollbackCheck implements CallLinks {
 
   #probe(link: Link): Probes {
     const { clock, group, endpoints, wakeAt } = this.#options;
-    const probes = this.#probed.get(link) ?? { count: 0, hedgeMs: 0, isAwaited: false };
-    this.#probed.set(link, probes);
+    const probes = this.#probed.getOrInsert(link, { count: 0, hedgeMs: 0, isAwaited: false });
     probes.count += 1;
     probes.hedgeMs = probes.count < HEDGE.probesMax ? clock.nowMs() + HEDGE.afterMs : Infinity;
     const { contact } = link;

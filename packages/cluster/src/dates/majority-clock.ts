@@ -72,12 +72,7 @@ export class MajorityClock {
   }
 
   #sample(node: number): Promise<Sample | null> {
-    if (!this.#asked.has(node))
-      this.#asked.set(
-        node,
-        this.#read(node).finally(() => this.#asked.delete(node)),
-      );
-    return this.#asked.get(node)!;
+    return this.#asked.getOrInsertComputed(node, () => this.#read(node).finally(() => this.#asked.delete(node)));
   }
 
   async #read(node: number): Promise<Sample | null> {

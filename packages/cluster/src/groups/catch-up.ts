@@ -89,8 +89,7 @@ export class CatchUp {
     const reports = nodes.flatMap(({ report }) => report ?? []);
     const findChosenTo = (id: number): number =>
       reports.find(({ node }) => node === id)!.groups.find((replica) => replica.group === group)!.chosenTo;
-    const target = this.#targets.get(group) ?? findChosenTo(leader);
-    this.#targets.set(group, target);
+    const target = this.#targets.getOrInsertComputed(group, () => findChosenTo(leader));
     return findChosenTo(this.#node) >= target;
   }
 }

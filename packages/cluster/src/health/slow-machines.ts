@@ -93,8 +93,7 @@ export class SlowMachines implements NodePart {
   #add(stall: Stall): void {
     const nowMs = this.#context.clock.nowMs();
     const id = `${stall.machine}@${stall.work}`;
-    const history = this.#histories.get(id) ?? { stalledMs: [], warnedMs: -Infinity, pauseMs: 0, notice: null };
-    this.#histories.set(id, history);
+    const history = this.#histories.getOrInsert(id, { stalledMs: [], warnedMs: -Infinity, pauseMs: 0, notice: null });
     history.stalledMs = [...history.stalledMs.filter((atMs) => this.#isRecent(atMs)), nowMs].slice(-STALLS_MIN);
     const isEnoughAlone = WORK_KINDS[stall.work].isRare && stall.ms >= RARE_STALL_MS;
     if (history.stalledMs.length < STALLS_MIN && !isEnoughAlone) return;

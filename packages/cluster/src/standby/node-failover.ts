@@ -71,7 +71,7 @@ export class NodeFailover {
   get detached(): Detached | null {
     const { notes } = this.timeline;
     if (notes !== this.#decoded.notes)
-      this.#decoded = { notes, detached: notes === "" ? null : detachedCodec.decode(fromHex(notes)) };
+      this.#decoded = { notes, detached: notes === "" ? null : detachedCodec.decode(Uint8Array.fromHex(notes)) };
     return this.#decoded.detached;
   }
 
@@ -275,10 +275,5 @@ export function canContinue(
 }
 
 function withNotes(timeline: Timeline, detached: Detached): Timeline {
-  const notes = Array.from(detachedCodec.encode(detached), (byte) => byte.toString(16).padStart(2, "0")).join("");
-  return { ...timeline, notes };
-}
-
-function fromHex(text: string): Uint8Array {
-  return Uint8Array.from(text.match(/../gu)!, (pair) => parseInt(pair, 16));
+  return { ...timeline, notes: detachedCodec.encode(detached).toHex() };
 }

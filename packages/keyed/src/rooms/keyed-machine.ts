@@ -399,8 +399,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   watch(key: string | FeedRequest, wake: () => void): Watcher<State> {
     // The public types know only the watch of one room.
     if (typeof key !== "string") return this.#feed.watch(key, wake) as Watcher<State>;
-    const watches = this.#watches.get(key) ?? new StateWatches<State>();
-    this.#watches.set(key, watches);
+    const watches = this.#watches.getOrInsertComputed(key, () => new StateWatches<State>());
     const span = spanOfKey(routingKeyOfRoom(key));
     const { pull, close } = watches.open(() => {
       // After a move, the client continues at the new owner.

@@ -35,8 +35,7 @@ export class Ownership {
   }
 
   set(machine: string, span: Span, holding: Holding): void {
-    const map = this.moved.get(machine) ?? this.#createInitial();
-    this.moved.set(machine, map);
+    const map = this.moved.getOrInsertComputed(machine, () => this.#createInitial());
     map.set(span, holding);
   }
 

@@ -65,9 +65,7 @@ export class Watches {
     const { kind, from } = request.range;
     if (kind !== "key") this.#rangeWatchers.add(watcher.prefix, watcher);
     else {
-      const watching = this.#byKey.get(from);
-      if (watching === undefined) this.#byKey.set(from, new Set([watcher]));
-      else watching.add(watcher);
+      this.#byKey.getOrInsertComputed(from, () => new Set()).add(watcher);
     }
     return watcher;
   }

@@ -4,20 +4,18 @@ import { QuorateError, tupleCodec } from "@quorate/base";
 import { checkLeaseKey, decodeLeaseKey, encodeLeaseKey, type LeaseKey } from "../machine/command.ts";
 
 /** Node and browsers have it. No other code of this package may draw a random number. */
-declare const crypto: { getRandomValues(words: Uint32Array): Uint32Array };
+declare const crypto: { getRandomValues(bytes: Uint8Array): Uint8Array };
 
 const keyCodec = /* @__PURE__ */ tupleCodec(checkLeaseKey);
 
 export function encodeLeaseId(key: LeaseKey): string {
-  const base64 = btoa(String.fromCharCode(...keyCodec.encode(encodeLeaseKey(key))));
-  return base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  return keyCodec.encode(encodeLeaseKey(key)).toBase64({ alphabet: "base64url", omitPadding: true });
 }
 
 /** @throws QuorateError `BAD_OPTION`, which does not quote the id. */
 export function decodeLeaseId(id: string): LeaseKey {
   try {
-    const binary = atob(id.replaceAll("-", "+").replaceAll("_", "/"));
-    const key = decodeLeaseKey(keyCodec.decode(Uint8Array.from(binary, (letter) => letter.charCodeAt(0))));
+    const key = decodeLeaseKey(keyCodec.decode(Uint8Array.fromBase64(id, { alphabet: "base64url" })));
     if (key.sequence === 0 || key.locks.length === 0) throw new TypeError("it names no claim");
     return key;
   } catch (cause) {
@@ -28,7 +26,7 @@ export function decodeLeaseId(id: string): LeaseKey {
 }
 
 export function drawSecret(): string {
-  return Array.from(crypto.getRandomValues(new Uint32Array(4)), (word) => word.toString(16).padStart(8, "0")).join("");
+  return crypto.getRandomValues(new Uint8Array(16)).toHex();
 }
 
 /** @param requestId - a UUID, with or without its hyphens. */

@@ -64,9 +64,8 @@ export class Leases {
     const calledMs = this.#clock.read().nowMs;
     const { deadline, wants, isRepeatable } = requested;
     const anyRequest = { sequence: 0, secret: deadline.secret, locks: wants.map(({ lock }) => lock) };
-    let onReleased = (): void => undefined;
-    const released = new Promise<void>((resolve) => (onReleased = resolve));
-    const releaseLease = (): Promise<void> => this.release(anyRequest, { timeoutMs: 0 }).then(onReleased);
+    const { promise: released, resolve: onReleased } = Promise.withResolvers<void>();
+    const releaseLease = (): Promise<void> => this.release(anyRequest, { timeoutMs: 0 }).then(() => onReleased());
     const acquisition: LeaseAcquisition = isRepeatable ? requested : { ...requested, releaseLease };
     const cancellation = new Cancellation(acquisition);
     const diagnosis = new WaitDiagnosis(acquisition);

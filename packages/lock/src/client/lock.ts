@@ -257,10 +257,7 @@ class CallerLocks implements LockClient {
   }
 
   #getConfirmer(lease: SessionLease): RequestConfirmer {
-    let confirmer = this.#confirmers.get(lease);
-    if (confirmer === undefined)
-      this.#confirmers.set(lease, (confirmer = new RequestConfirmer(this.#caller, this.#clock, lease)));
-    return confirmer;
+    return this.#confirmers.getOrInsertComputed(lease, () => new RequestConfirmer(this.#caller, this.#clock, lease));
   }
 
   async #ask<K extends LockQuery["kind"]>(

@@ -33,8 +33,7 @@ export class Watches {
 
   open(watch: LockWatch, wake: () => void): Watcher<LockEvent> {
     const key = watch.kind === "claim" ? requestKey(watch.session, watch.claim) : leaderKey(watch.lock);
-    const wakeCallbacks = this.#wakeCallbacks.get(key) ?? new Set();
-    this.#wakeCallbacks.set(key, wakeCallbacks);
+    const wakeCallbacks = this.#wakeCallbacks.getOrInsertComputed(key, () => new Set());
     // Two watchers may pass the same function as `wake`, and the set would store it only once. So
     // wrap it. Then closing one watcher does not remove the other.
     const wakeThis = (): void => wake();

@@ -194,9 +194,7 @@ export class MemoryDisk implements Disk {
     const copy = new MemoryDisk({ runLater, bytesMax: this.bytesMax });
     const copies = new Map<MemoryFile, MemoryFile>();
     const copyOf = (file: MemoryFile): MemoryFile => {
-      const copied = copies.get(file) ?? file.copy();
-      copies.set(file, copied);
-      return copied;
+      return copies.getOrInsertComputed(file, () => file.copy());
     };
     for (const [path, file] of this.#files) copy.#files.set(path, copyOf(file));
     for (const change of this.#pendingChanges) {

@@ -300,8 +300,7 @@ const queuedWrites = new WeakMap<Disk, (() => void)[]>();
  * members. Both writes use the same temporary files, and the later one must win.
  */
 export function writeIdentityInOrder(disk: Disk, identity: Identity, done: Done): void {
-  const queue = queuedWrites.get(disk) ?? [];
-  queuedWrites.set(disk, queue);
+  const queue = queuedWrites.getOrInsert(disk, []);
   queue.push(() =>
     writeIdentity(disk, identity, (error) => {
       queue.shift();

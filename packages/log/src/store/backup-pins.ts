@@ -55,7 +55,7 @@ export class BackupPins {
 
   /** Announces a snapshot that a backup will download once it is written. */
   expect(slot: number): void {
-    if (!this.#unwritten.has(slot)) this.#unwritten.set(slot, []);
+    this.#unwritten.getOrInsert(slot, []);
   }
 
   /** Must be called when the snapshot of `slot` is durable, or never will be. */

@@ -28,9 +28,9 @@ export class RoundTripMeter {
   }
 
   #measureOnce(node: number): Promise<number> {
-    const running = this.#running.get(node) ?? this.#findFastest(node).finally(() => this.#running.delete(node));
-    this.#running.set(node, running);
-    return running;
+    return this.#running.getOrInsertComputed(node, () =>
+      this.#findFastest(node).finally(() => this.#running.delete(node)),
+    );
   }
 
   async #findFastest(node: number): Promise<number> {

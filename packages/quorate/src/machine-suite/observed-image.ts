@@ -1,14 +1,14 @@
 import { concatenate, decodeWithMaps } from "@quorate/base";
 import { decodeReducerImage, type MachineDefinition, recordRestore, type Shape } from "@quorate/machine";
 import { decodeKeyHead } from "@quorate/keyed";
-import { decodeOrKeep, describeDifference, hex, type Observed } from "./observed.ts";
+import { decodeOrKeep, describeDifference, type Observed } from "./observed.ts";
 
 export function observeImage<S extends Shape>(
   definition: MachineDefinition<S>,
   chunks: readonly Uint8Array[],
 ): Observed {
   return {
-    exact: chunks.map(hex).join("|"),
+    exact: chunks.map((chunk) => chunk.toHex()).join("|"),
     decode: () => decodeOrKeep((image) => decodeImage(definition, image), concatenate(chunks)),
   };
 }

@@ -22,7 +22,7 @@ export function observe<T>(codec: Codec<T>, value: T): Observed {
 
 export function observeBytes(codec: Pick<Codec<unknown>, "decode">, bytes: Uint8Array): Observed {
   const copy = new Uint8Array(bytes);
-  return { exact: hex(copy), decode: () => decodeOrKeep((source) => codec.decode(source), copy) };
+  return { exact: copy.toHex(), decode: () => decodeOrKeep((source) => codec.decode(source), copy) };
 }
 
 export function observeList(items: readonly Observed[]): Observed {
@@ -31,7 +31,7 @@ export function observeList(items: readonly Observed[]): Observed {
 
 export function observeEffect({ channel, bytes }: Effect): Observed {
   return {
-    exact: `${channel} ${hex(bytes)}`,
+    exact: `${channel} ${bytes.toHex()}`,
     decode: () => decodeOrKeep(() => decodeEffect({ channel, bytes }), bytes),
   };
 }
@@ -50,12 +50,6 @@ export function decodeOrKeep(decode: (bytes: Uint8Array) => unknown, bytes: Uint
   } catch {
     return bytes;
   }
-}
-
-export function hex(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += byte.toString(16).padStart(2, "0");
-  return text;
 }
 
 export function assertSame(actual: Observed, expected: Observed, what: string): void {

@@ -70,8 +70,7 @@ export function actorClient<State, Message, Result, Resource>(
   argument.checkArguments("q.actor", { definition: ACTOR_RULE, options: optionsRule }, values);
   const [definition, options = {}] = values;
   const { headers = {}, send = sendByFetch(headers) } = options;
-  const caller = callers.get(quorate.client) ?? createCaller(quorate);
-  callers.set(quorate.client, caller);
+  const caller = callers.getOrInsertComputed(quorate.client, () => createCaller(quorate));
   return {
     at(key) {
       argument.checkArguments("at", { key: KEY_RULE }, arguments);
@@ -93,9 +92,7 @@ function createCaller(quorate: KvConnection): ActorCaller {
   const { clock, seed, newId } = partsOf(quorate);
   const lists = new Map<string, Promise<WorkerList>>();
   const workersOf = (actor: string): Promise<WorkerList> => {
-    const list = lists.get(actor) ?? followWorkers(quorate, actor, () => lists.delete(actor));
-    lists.set(actor, list);
-    return list;
+    return lists.getOrInsertComputed(actor, () => followWorkers(quorate, actor, () => lists.delete(actor)));
   };
   return new ActorCaller({
     clock,

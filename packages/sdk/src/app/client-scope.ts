@@ -9,22 +9,21 @@ import { type AppScope, onceKeyspacesOf, scopeOfToken } from "./app-scope.ts";
 export class ClientScope {
   /** Null until a client with a token function has connected. */
   current: AppScope | null;
+  readonly #decision = Promise.withResolvers<void>();
   /** Resolves when a client with a token function has connected. */
-  readonly decided: Promise<void>;
+  readonly decided: Promise<void> = this.#decision.promise;
   readonly #warn: (message: string) => void;
   readonly #warnedOf = new Set<string>();
-  #resolve!: () => void;
 
   constructor(token: ConnectOptions["token"], clock: Clock, onWarning: (message: string) => void) {
     this.current = typeof token === "function" ? null : scopeOfToken(token);
-    this.decided = new Promise((resolve) => (this.#resolve = resolve));
     this.#warn = (message) => clock.endOfTurn(() => onWarning(message));
   }
 
   noteAccepted(token: string): void {
     const scope = scopeOfToken(token);
     this.current ??= scope;
-    this.#resolve();
+    this.#decision.resolve();
     const [kept, other] = [this.current, scope].map((each) => onceKeyspacesOf(each).join(" and ")) as [string, string];
     if (other === kept || this.#warnedOf.has(other)) return;
     this.#warnedOf.add(other);

@@ -12,8 +12,7 @@ const GATES = /* @__PURE__ */ sharedInRelease("jobGates", new WeakMap<Client, Jo
 
 /** All workers of a connection share one gate, because a job that kills the process ends the jobs of all queues. */
 export function gateOf(client: Client): JobGate {
-  if (!GATES.has(client)) GATES.set(client, new JobGate());
-  return GATES.get(client)!;
+  return GATES.getOrInsertComputed(client, () => new JobGate());
 }
 
 /** Admits jobs in order: any number together, or one that must run alone. */

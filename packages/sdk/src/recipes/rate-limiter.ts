@@ -105,12 +105,12 @@ class KvRateLimiter implements RateLimiter {
   }
 
   #queue(): CallerQueue {
-    const queues = queuesByKv.get(this.#quorate.kv) ?? new Map<string, CallerQueue>();
-    queuesByKv.set(this.#quorate.kv, queues);
+    const queues = queuesByKv.getOrInsertComputed(this.#quorate.kv, () => new Map());
     const id = `${this.#limit.limit} ${this.#limit.periodMs} ${this.#name}`;
-    const queue = queues.get(id) ?? new CallerQueue(this.#quorate, this.#name, this.#limit, () => queues.delete(id));
-    queues.set(id, queue);
-    return queue;
+    return queues.getOrInsertComputed(
+      id,
+      () => new CallerQueue(this.#quorate, this.#name, this.#limit, () => queues.delete(id)),
+    );
   }
 }
 

@@ -48,8 +48,7 @@ export function replaceJob(
 
 /** Runs `call` after the earlier calls for this key. */
 function takeTurn<T>(quorate: Quorate, key: string, limits: CallOptions, call: () => Promise<T>): Promise<T> {
-  const calls = lastCalls.get(quorate.kv) ?? new Map<string, Promise<void>>();
-  lastCalls.set(quorate.kv, calls);
+  const calls = lastCalls.getOrInsertComputed(quorate.kv, () => new Map());
   const earlier = calls.get(key);
   const { timeoutMs = 0, signal } = limits;
   const errorOf = (code: "DEADLINE" | "ABORTED", why: string): Error =>

@@ -99,8 +99,7 @@ async function runIfDue(
   stop: AbortSignal,
   limit: HoldLimit,
 ): Promise<boolean> {
-  let noteEnd: (running: Promise<void>) => void;
-  const ended = new Promise<void>((resolve) => (noteEnd = resolve));
+  const { promise: ended, resolve: noteEnd } = Promise.withResolvers<void>();
   const job = (lost: AbortSignal): Promise<void> => (noteEnd(run(lost)), ended);
   const once = tryOncePer(quorate, locks + name, calendar, job, { ...limit, signal: stop });
   await Promise.race([once, ended.catch(() => undefined)]);

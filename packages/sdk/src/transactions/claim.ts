@@ -183,8 +183,7 @@ export class Claim {
     const byGroup = new Map<number, MachineAccess[]>();
     for (const access of accesses)
       for (const range of await this.#router.owners(access.machine, access.span, this.#remaining())) {
-        if (!byGroup.has(range.group)) byGroup.set(range.group, []);
-        byGroup.get(range.group)!.push({ ...access, span: intersect(range, access.span) });
+        byGroup.getOrInsert(range.group, []).push({ ...access, span: intersect(range, access.span) });
       }
     return byGroup;
   }

@@ -30,14 +30,11 @@ export class Lobby {
     // Transactions that only read the same key do not compete.
     const contested = accesses.filter(({ span, writes }) => writes || !isOneKey(span));
     const names = [...new Set(contested.map(({ machine, span }) => `${machine} ${span.from}`))];
-    for (const name of names) if (!this.#lines.has(name)) this.#lines.set(name, createSortedMap(compareMembers));
-    const lines = names.map((name) => this.#lines.get(name)!);
-    let member: Member;
-    const admitted = new Promise<void>((admit) => {
-      member = { claimant, serial: ++this.#lastSerial, lines, admit };
-      for (const line of lines) line.set(member, true);
-      admitIfEarly(member);
-    });
+    const lines = names.map((name) => this.#lines.getOrInsertComputed(name, () => createSortedMap(compareMembers)));
+    const { promise: admitted, resolve: admit } = Promise.withResolvers<void>();
+    const member: Member = { claimant, serial: ++this.#lastSerial, lines, admit };
+    for (const line of lines) line.set(member, true);
+    admitIfEarly(member);
     const leave = (): void => {
       for (const line of lines) line.delete(member);
       for (const line of lines) if (line.size >= ASKERS_MAX.value) admitIfEarly(listAskers(line).at(-1)!);

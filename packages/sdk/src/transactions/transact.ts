@@ -94,8 +94,8 @@ class Scope implements TransactionRun {
   readonly #writes: PlannedCommand<unknown>[] = [];
   readonly #openReads = new Set<Promise<unknown>>();
   #keysRead = 0;
-  #end = (): void => undefined;
-  readonly ended: Promise<void> = new Promise((resolve) => (this.#end = resolve));
+  readonly #end = Promise.withResolvers<void>();
+  readonly ended: Promise<void> = this.#end.promise;
   /**
    * In `left-behind`, the function has returned before its callbacks. The transaction fails, but they may go on:
    * nobody would catch their errors.
@@ -121,7 +121,7 @@ class Scope implements TransactionRun {
       const ended = await this.run(run);
       return { ended, abort: ended.status === "fulfilled" ? await this.commit() : await this.explain(ended.reason) };
     } finally {
-      this.#end();
+      this.#end.resolve();
     }
   }
 
@@ -250,7 +250,7 @@ class Scope implements TransactionRun {
     const byGroup = new Map<number | undefined, Read[]>();
     for (const read of this.#reads) {
       const group = this.#contest.router.find(read.machine, read.check.span.from)?.group;
-      byGroup.set(group, [...(byGroup.get(group) ?? []), read]);
+      byGroup.getOrInsert(group, []).push(read);
     }
     return [...byGroup.values()];
   }

@@ -51,8 +51,7 @@ export class SessionQuota {
       if (this.#isFull(group)) return false;
       this.#count += 1;
     }
-    const sessions = this.#groups.get(group) ?? new Map<number, number>();
-    this.#groups.set(group, sessions);
+    const sessions = this.#groups.getOrInsertComputed(group, () => new Map());
     // A repeated opening may ask for a shorter lifetime, but the log keeps the first one.
     const endMs = Math.max(sessions.get(number) ?? 0, nowMs + Math.min(ttlMs, SESSION_LIMITS.ttlMsMax));
     sessions.set(number, endMs);

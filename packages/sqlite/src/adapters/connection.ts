@@ -60,8 +60,7 @@ const connections = /* @__PURE__ */ sharedInRelease("sqlite.ormConnections", new
 
 export function connectionOf(db: SqliteDatabase, caller: string): OrmConnection {
   const coordinator = coordinatorOf(db, caller);
-  if (!connections.has(coordinator)) connections.set(coordinator, new OrmConnection(db, coordinator));
-  return connections.get(coordinator)!;
+  return connections.getOrInsertComputed(coordinator, () => new OrmConnection(db, coordinator));
 }
 
 export function parseQuery(sql: string, values: readonly SqlInput[] = [], wanted: Query["wanted"] = "all"): Query {

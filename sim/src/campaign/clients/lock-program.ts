@@ -18,9 +18,7 @@ export function createLockPrograms(): (lockOperations: readonly LockOperation[])
   return (lockOperations) => async (world, client, number) => {
     const locks = lock(client.caller, client.process.clock, { drawSecret: createSecretSource(world.seed, client.id) });
     const resourceOf = (name: string): FencedResource => {
-      const externalResource = resources.get(name) ?? new FencedResource(name, world);
-      resources.set(name, externalResource);
-      return externalResource;
+      return resources.getOrInsertComputed(name, () => new FencedResource(name, world));
     };
     for (let count = 1; world.isLoaded; count++) {
       await client.sleep(2 * world.thinkMs * keyedFraction(world.seed, Purpose.program, number, count, 11));

@@ -45,7 +45,7 @@ export class LockHistory {
       if (resultCodec.decode(bytes).kind !== "claim") return;
       const requestKey = requestKeyOf(session, command.claim);
       // If a client repeats its request for a lock request, the value of the lock request does not change.
-      if (!this.#proclaimed.has(requestKey)) this.#proclaimed.set(requestKey, { value: command.value, revision });
+      this.#proclaimed.getOrInsert(requestKey, { value: command.value, revision });
     } else if (command.kind === "proclaim") {
       const result = resultCodec.decode(bytes);
       if (result.kind !== "proclaimed" || !result.proclaimed) return;

@@ -74,8 +74,7 @@ export class PlainKeys {
 
   /** Applies a command, and returns its result. */
   apply(name: string, command: unknown, at: At): unknown {
-    const key = this.#keys.get(name) ?? { states: [], sessions: new Set<number>() };
-    this.#keys.set(name, key);
+    const key = this.#keys.getOrInsertComputed(name, () => ({ states: [], sessions: new Set<number>() }));
     const stored = lastOf(key.states);
     const state = stored ?? lastOf(this.#initialStates);
     const [next, result] = this.#reducer.apply(state, command, at);

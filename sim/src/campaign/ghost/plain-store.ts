@@ -126,9 +126,7 @@ export class PlainStore {
   #set(name: string, key: PlainEntry | null, revision: number): void {
     if (key === null) this.#currentKeys.delete(name);
     else this.#currentKeys.set(name, key);
-    const past = this.#history.get(name);
-    if (past === undefined) this.#history.set(name, [{ revision, key }]);
-    else past.push({ revision, key });
+    this.#history.getOrInsert(name, []).push({ revision, key });
     this.changes.add({ revision, key: name, value: key === null ? null : key[1]! });
   }
 }

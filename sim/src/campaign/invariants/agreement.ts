@@ -11,7 +11,7 @@ import { Checker } from "./checker.ts";
  */
 export class AgreementChecker extends Checker {
   /** Checksums of the commands of each request, by session and number. A transaction has one for each attempt. */
-  #sentCommandDigests = new Map<string, readonly number[]>();
+  #sentCommandDigests = new Map<string, number[]>();
 
   override continueFrom(earlier: this): void {
     this.#sentCommandDigests = earlier.#sentCommandDigests;
@@ -29,7 +29,7 @@ export class AgreementChecker extends Checker {
 
   override requestSent(_client: number, session: number, number: number, machine: string, command: Uint8Array): void {
     const id = `${session}:${number}`;
-    this.#sentCommandDigests.set(id, [...(this.#sentCommandDigests.get(id) ?? []), digestOf(machine, command)]);
+    this.#sentCommandDigests.getOrInsert(id, []).push(digestOf(machine, command));
   }
 
   override chosen(vote: VoteTally, firstValue: Value | null): void {

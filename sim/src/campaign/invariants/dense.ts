@@ -110,8 +110,7 @@ export class DenseChecker extends IgnoringObserver {
   }
 
   #noteChunk(receiver: number, source: string, { slot, bytesTotal }: Omit<Transfer, "position">): void {
-    const transfers = this.#transfers!.get(receiver) ?? new Map<string, Transfer>();
-    this.#transfers!.set(receiver, transfers);
+    const transfers = this.#transfers!.getOrInsertComputed(receiver, () => new Map());
     const known = transfers.get(source);
     if (known?.slot !== slot || known.bytesTotal !== bytesTotal)
       transfers.set(source, { slot, bytesTotal, position: 0 });

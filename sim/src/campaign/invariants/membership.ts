@@ -181,9 +181,7 @@ export class MembershipChecker extends Checker {
     if (parts.length > 0) this.#heardMs.set(`${to} ${from}`, this.ghost.run.clockMs(to));
     for (const { sender, message } of parts) {
       if (message.kind === "accepted" || message.kind === "heartbeat-answer") {
-        const nodes = this.#answeringNodes.get(message.ballot);
-        if (nodes === undefined) this.#answeringNodes.set(message.ballot, new Set([from]));
-        else nodes.add(from);
+        this.#answeringNodes.getOrInsertComputed(message.ballot, () => new Set()).add(from);
       } else if (message.kind === "pre-vote-answer") {
         const key = `${to} ${diskKeyOf(from, sender.incarnation)}`;
         this.#confirmedChosenTo.set(key, Math.max(message.chosenTo, this.#confirmedChosenTo.get(key) ?? 0));

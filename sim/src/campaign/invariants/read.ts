@@ -130,7 +130,7 @@ export class ReadChecker extends Checker {
       else if (message.kind === "read-request") {
         const readKey = readKeyOf(to, sender.node, sender.life, message.token);
         this.#logicalTime += 1;
-        if (!this.#arrivedAt.has(readKey)) this.#arrivedAt.set(readKey, this.#logicalTime);
+        this.#arrivedAt.getOrInsert(readKey, this.#logicalTime);
       } else if (message.kind === "read-bound") {
         // The leader has confirmed the read, so this node need not confirm it.
         this.#arrivedAt.delete(readKeyOf(to, to, message.life, message.token));

@@ -40,8 +40,7 @@ export class RelayLedger {
   }
 
   #addSent(node: number, connection: number, bytes: Uint8Array): void {
-    let sender = this.#senders.get(connection);
-    if (sender === undefined) this.#senders.set(connection, (sender = { node, hashes: [] }));
+    const sender = this.#senders.getOrInsert(connection, { node, hashes: [] });
     sender.hashes.push(valueIdentity(bytes));
   }
 

@@ -36,7 +36,7 @@ export async function bundle(folder: string, file: string, options: BundleOption
 }
 
 function replacing(replaced: ReadonlyMap<string, string>): Plugin {
-  const paths = [...replaced.keys()].map((path) => path.replaceAll(/[\\^$.*+?()[\]{}|]/gu, "\\$&"));
+  const paths = [...replaced.keys()].map((path) => RegExp.escape(path));
   return {
     name: "replacing",
     setup: (bundler) =>

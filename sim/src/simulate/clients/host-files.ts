@@ -94,8 +94,7 @@ export class HostFiles {
   }
 
   #volumeOf(key: string | number, host: number): Volume {
-    if (!this.#volumes.has(key)) this.#volumes.set(key, new Volume(host, () => this.#nowMs(), this.#ofTest));
-    return this.#volumes.get(key)!;
+    return this.#volumes.getOrInsertComputed(key, () => new Volume(host, () => this.#nowMs(), this.#ofTest));
   }
 
   /** Most delays are short and a few are a hundred times longer, so that a chain of calls can overtake a single one. */

@@ -288,21 +288,19 @@ export class Lockstep {
 
   /** A child's hello may overtake its parent's report, so either one adds it. */
   #find(pid: number): ServerProcess {
-    if (!this.#processes.has(pid))
-      this.#processes.set(pid, {
-        pid,
-        control: null,
-        state: "running",
-        needsTurn: false,
-        hasHadTurn: false,
-        hasBeenBlocked: false,
-        isDelayed: false,
-        semaphore: null,
-        settings: {},
-        dueUs: Infinity,
-        cpuUs: 0,
-      });
-    return this.#processes.get(pid)!;
+    return this.#processes.getOrInsert(pid, {
+      pid,
+      control: null,
+      state: "running",
+      needsTurn: false,
+      hasHadTurn: false,
+      hasBeenBlocked: false,
+      isDelayed: false,
+      semaphore: null,
+      settings: {},
+      dueUs: Infinity,
+      cpuUs: 0,
+    });
   }
 }
 

@@ -32,8 +32,8 @@ export class Habits {
 
   noteVisit({ client, place, begins }: ClientStep): void {
     if (begins === "life") return;
-    const visitors = this.#visitors.get(place) ?? new Set();
-    this.#visitors.set(place, visitors.add(client));
+    const visitors = this.#visitors.getOrInsertComputed(place, () => new Set());
+    visitors.add(client);
     if (visitors.size > 1) for (const visitor of visitors) this.rivals.add(visitor);
   }
 }

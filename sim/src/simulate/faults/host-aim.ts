@@ -195,8 +195,7 @@ export class HostAim {
     const { thinRate, thinKinds } = this.mix;
     if (thinRate === 0 || thinKinds.length === 0) return false;
     const broadcasts = (this.#broadcasts[client] ??= new Map());
-    const broadcast = broadcasts.get(topic) ?? { atMs: nowMs, count: 0, size: FIRST_FAN_OUT };
-    broadcasts.set(topic, broadcast);
+    const broadcast = broadcasts.getOrInsert(topic, { atMs: nowMs, count: 0, size: FIRST_FAN_OUT });
     if (broadcast.atMs < nowMs) Object.assign(broadcast, { atMs: nowMs, count: 0, size: broadcast.count });
     const { size } = broadcast;
     const index = broadcast.count++;

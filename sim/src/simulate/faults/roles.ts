@@ -21,7 +21,7 @@ export class Roles {
     for (const [name, main] of Object.entries(mains)) {
       if (this.databases.includes(name)) continue;
       const code = main.code ?? String(main);
-      groups.set(code, [...(groups.get(code) ?? []), name]);
+      groups.getOrInsert(code, []).push(name);
     }
     this.replicas = [...groups.values()].sort((one, other) => other.length - one.length)[0] ?? [];
   }

@@ -87,8 +87,8 @@ export class Sequels {
     if (key === undefined) return false;
     const last = this.#lastUses[client];
     this.#lastUses[client] = step;
-    if (!this.#firstUsers.has(key)) this.#firstUsers.set(key, client);
-    this.#hasSharedKey ||= this.#firstUsers.get(key) !== client;
+    const firstUser = this.#firstUsers.getOrInsert(key, client);
+    this.#hasSharedKey ||= firstUser !== client;
     const isPool = this.#hasSharedKey && this.#firstUsers.size >= POOL_KEYS_MIN;
     return isPool && begins === "write" && last?.key === key && last.site !== site;
   }

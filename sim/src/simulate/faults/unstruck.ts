@@ -8,7 +8,7 @@ export function explainUnstruck(options: AnyOptions, struck: ReadonlySet<Applica
   for (const name of new Set(options.faults)) {
     if (struck.has(name)) continue;
     const need = findNeed(name, options);
-    byNeed.set(need, [...(byNeed.get(need) ?? []), name]);
+    byNeed.getOrInsert(need, []).push(name);
   }
   return [...byNeed].map(([need, names]) => `${names.join(", ")} ${names.length === 1 ? "needs" : "need"} ${need}`);
 }

@@ -72,8 +72,7 @@ export class Inode {
   /** @param copies - those made so far, so that hard links stay links. */
   copy(copies: Map<Inode, Inode>): Inode {
     const { path, isChanged } = this;
-    if (!copies.has(this)) copies.set(this, Object.assign(this.copyContent(copies), { path, isChanged }));
-    return copies.get(this)!;
+    return copies.getOrInsertComputed(this, () => Object.assign(this.copyContent(copies), { path, isChanged }));
   }
 
   protected copyContent(_copies: Map<Inode, Inode>): Inode {

@@ -57,8 +57,7 @@ export class Journal {
 
   addData(file: Inode, change: Omit<DataChange, "atMs">): void {
     this.#writeBack();
-    if (!this.#data.has(file)) this.#data.set(file, []);
-    this.#data.get(file)!.push({ ...change, atMs: this.nowMs() });
+    this.#data.getOrInsert(file, []).push({ ...change, atMs: this.nowMs() });
   }
 
   sync(inode: Inode, beganMs: number = Infinity): void {

@@ -88,9 +88,9 @@ export class Tree {
 
   #rootOf(absolute: string): Directory {
     const path = parse(absolute).root;
-    if (!this.#roots.has(path))
-      this.#roots.set(path, Object.assign(mirror(path, realFs.statSync(path)) as Directory, { path }));
-    return this.#roots.get(path)!;
+    return this.#roots.getOrInsertComputed(path, () =>
+      Object.assign(mirror(path, realFs.statSync(path)) as Directory, { path }),
+    );
   }
 }
 

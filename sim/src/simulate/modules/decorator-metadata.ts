@@ -32,8 +32,7 @@ export class DecoratorMetadata {
   emit(path: string): Emitted | undefined {
     const config = findConfig(dirname(path));
     if (config === undefined) return undefined;
-    const output = this.#outputs.get(config) ?? compileProject(config);
-    this.#outputs.set(config, output);
+    const output = this.#outputs.getOrInsertComputed(config, compileProject);
     if (output === "needs no metadata") return undefined;
     const emitted = "problem" in output ? undefined : output.get(path.replace(ENDING, ""));
     if (emitted !== undefined) return emitted;

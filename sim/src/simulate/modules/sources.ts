@@ -96,8 +96,7 @@ export class Sources {
     if (isQuorate(specifier)) return specifier;
     const written = resolveWritten(specifier, importer, kind);
     if (written !== undefined) return written;
-    if (!this.#byImport.has(importer)) this.#byImport.set(importer, { import: new Map(), require: new Map() });
-    const known = this.#byImport.get(importer)![kind];
+    const known = this.#byImport.getOrInsertComputed(importer, () => ({ import: new Map(), require: new Map() }))[kind];
     let found = known.get(specifier);
     if (found === undefined) {
       try {
@@ -148,8 +147,7 @@ export class Sources {
   /** An ES module keeps its first text for the whole life. CommonJS is read again if it has left `require.cache`. */
   #loadWritten(path: string, text: string): SourceFile {
     const life = findProcess()!;
-    if (!this.#written.has(life)) this.#written.set(life, new Map());
-    const files = this.#written.get(life)!;
+    const files = this.#written.getOrInsertComputed(life, () => new Map());
     const known = files.get(path);
     if (known !== undefined && (known.text === text || known.file.format === "module")) return known.file;
     const file = this.#outsideOfRuns(() => this.#compile(path, text));

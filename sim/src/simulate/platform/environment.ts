@@ -45,8 +45,7 @@ export function setOwnProperties(properties: Properties): void {
 function findProperties(): Properties | undefined {
   const life = findProcess();
   if (life === undefined) return undefined;
-  if (!ownProperties.has(life)) ownProperties.set(life, createProperties(life));
-  return ownProperties.get(life);
+  return ownProperties.getOrInsertComputed(life, createProperties);
 }
 
 function createProperties({ identity }: VirtualPlatform): Properties {

@@ -47,8 +47,7 @@ function captureFrames(callee: PlatformFunction): NodeJS.CallSite[] {
 }
 
 function programOf(hash: string): AnyNode | null {
-  if (!programs.has(hash)) programs.set(hash, readProgram(hash));
-  return programs.get(hash)!;
+  return programs.getOrInsertComputed(hash, readProgram);
 }
 
 /** A session of this thread answers synchronously. */

@@ -42,8 +42,7 @@ export class PrintedLines {
   }
 
   add(who: string, fd: OutputFd, bytes: Uint8Array, atMs: number): void {
-    if (!this.#printers.has(who)) this.#printers.set(who, { lines: [], open: new Map() });
-    const { lines, open } = this.#printers.get(who)!;
+    const { lines, open } = this.#printers.getOrInsertComputed(who, () => ({ lines: [], open: new Map() }));
     for (let start = 0; start < bytes.length;) {
       const end = bytes.indexOf(NEWLINE, start);
       let line = open.get(fd);

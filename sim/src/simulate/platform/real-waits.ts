@@ -46,8 +46,8 @@ export function holdTime(what: string): () => void {
   const { time, fail } = process;
   const line = findCallSite().line || "an unknown line";
   return outsideOfRun(() => {
-    let resolve: () => void;
-    time.hold(new Promise<void>((given) => (resolve = given)));
+    const { promise, resolve } = Promise.withResolvers<void>();
+    time.hold(promise);
     const release = (): void => {
       realTimers.clearTimeout(limit);
       run.cleanups.delete(release);

@@ -26,7 +26,7 @@ export function nameCompiledFile(path: string, map: string | null, shifts: reado
     .update(JSON.stringify([map, shifts]))
     .digest("hex")
     .slice(0, 12);
-  if (!mappings.has(digest)) mappings.set(digest, { map, shifts });
+  mappings.getOrInsert(digest, { map, shifts });
   return `${pathToFileURL(path).href.replaceAll("'", "%27")}?compiled=${digest}`;
 }
 

@@ -20,8 +20,7 @@ const performancePrototype = Object.getPrototypeOf(perfHooks.performance) as obj
 function findTimeline(): Timeline | undefined {
   const life = findProcess();
   if (life === undefined) return undefined;
-  if (!timelines.has(life)) timelines.set(life, new Timeline(life.clock));
-  return timelines.get(life);
+  return timelines.getOrInsertComputed(life, () => new Timeline(life.clock));
 }
 
 /** The stand-in for the trap of `performance.mark`. */

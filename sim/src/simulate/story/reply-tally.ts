@@ -42,8 +42,8 @@ export class ReplyTally {
   }
 
   #add(server: string, status: string, count: number): void {
-    const counts = this.#counts.get(server) ?? new Map<string, number>();
-    this.#counts.set(server, counts.set(status, (counts.get(status) ?? 0) + count));
+    const counts = this.#counts.getOrInsertComputed(server, () => new Map());
+    counts.set(status, (counts.get(status) ?? 0) + count);
   }
 }
 

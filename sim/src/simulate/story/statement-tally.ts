@@ -61,9 +61,13 @@ export class StatementTally {
 
   #useOf(client: string, server: string): Use {
     const key = `${client}\n${server}`;
-    if (!this.#uses.has(key))
-      this.#uses.set(key, { client, server, succeeded: new Set(), errors: new Map(), hasWorked: false });
-    return this.#uses.get(key)!;
+    return this.#uses.getOrInsertComputed(key, () => ({
+      client,
+      server,
+      succeeded: new Set(),
+      errors: new Map(),
+      hasWorked: false,
+    }));
   }
 }
 

@@ -167,7 +167,7 @@ export class Story {
 
   /** Lets the summary say so if no run meets this condition. */
   expect(name: string): void {
-    if (!this.counts.has(name)) this.counts.set(name, 0);
+    this.counts.getOrInsert(name, 0);
   }
 
   count(name: string): void {

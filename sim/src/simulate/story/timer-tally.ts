@@ -46,8 +46,7 @@ export class TimerTally {
   }
 
   #add(name: string, more: Site): Site {
-    const site = this.#sites.get(name) ?? { pending: 0, hasFired: false, shortestMs: Infinity };
-    this.#sites.set(name, site);
+    const site = this.#sites.getOrInsert(name, { pending: 0, hasFired: false, shortestMs: Infinity });
     site.pending += more.pending;
     site.hasFired ||= more.hasFired;
     site.shortestMs = Math.min(site.shortestMs, more.shortestMs);

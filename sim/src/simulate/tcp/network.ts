@@ -72,7 +72,7 @@ export class TcpNetwork {
     const hostName = hostNameOf(name);
     this.#stations.set(name, station);
     this.#directory.set(station.address, station);
-    if (!this.#directory.has(hostName)) this.#directory.set(hostName, station);
+    this.#directory.getOrInsert(hostName, station);
     return station;
   }
 }

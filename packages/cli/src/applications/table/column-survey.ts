@@ -51,8 +51,7 @@ export class ColumnSurvey {
     if (cell === "") return;
     this.#mayBeDays &&= DAYS.test(cell);
     const look = this.#lookAt(cell, line);
-    if (!this.#seen.has(look)) this.#seen.set(look, { count: 0, line, cell });
-    this.#seen.get(look)!.count += 1;
+    this.#seen.getOrInsert(look, { count: 0, line, cell }).count += 1;
   }
 
   /** Returns the type, or else the first cell that leaves it open, and the type that the others suggest. */

@@ -75,8 +75,11 @@ export function instantIn(zone: TimeZone, wall: DateTime): Date | "skip" | "repe
 function toIsoDay(day: string, order: DateOrder | undefined): string | null {
   if (!HAS_YEAR.test(day)) return null;
   for (const format of order === undefined ? CLEAR_DAYS : [...ORDERED_DAYS[order], ...CLEAR_DAYS]) {
-    if (!parsers.has(format)) parsers.set(format, DateTime.buildFormatParser(format, IN_UTC));
-    const parsed = DateTime.fromFormatParser(day, parsers.get(format)!, IN_UTC);
+    const parsed = DateTime.fromFormatParser(
+      day,
+      parsers.getOrInsertComputed(format, () => DateTime.buildFormatParser(format, IN_UTC)),
+      IN_UTC,
+    );
     if (parsed.isValid) return parsed.toISODate();
   }
   return null;

@@ -19,7 +19,7 @@ export type JsonValue = { readonly value: string } | { readonly value: null; rea
 
 export function jsonValue(entry: Valued): JsonValue {
   const text = textOf(entry);
-  return text === null ? { value: null, base64: Buffer.from(entry.value).toString("base64") } : { value: text };
+  return text === null ? { value: null, base64: entry.value.toBase64() } : { value: text };
 }
 
 /** Returns a value as one line of output: its text, or a note that it is binary. */

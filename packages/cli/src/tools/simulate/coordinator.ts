@@ -81,8 +81,7 @@ export class Coordinator {
 
   simulationOf(name: string, seed: number): Simulation {
     this.#startMs ??= this.nowMs();
-    if (!this.simulations.has(name)) this.simulations.set(name, new Simulation(name, this.plan.firstSeed ?? seed));
-    return this.simulations.get(name)!;
+    return this.simulations.getOrInsertComputed(name, () => new Simulation(name, this.plan.firstSeed ?? seed));
   }
 }
 

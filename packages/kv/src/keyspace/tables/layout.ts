@@ -81,9 +81,9 @@ const TEXT_BYTES_MAX = 300;
 const ENTRY_BYTES_MAX = 1_000;
 const STATE = /^(?:(named|unique) )?(building|filled|built|dropping|dropped)$/u;
 const [CBOR_TEXT, CBOR_SHORT_TEXT] = [0x60, 0x78];
-const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 const utf8 = new TextEncoder();
-const double = new DataView(new ArrayBuffer(8));
+const doubleBytes = new Uint8Array(8);
+const double = new DataView(doubleBytes.buffer);
 
 export function encodeLayout({ head, indexes }: Layout): Uint8Array {
   const listed = indexes.map(({ id, fields, kind, state, isGuarded }) => ({
@@ -278,9 +278,8 @@ export function encodeField({ kind }: Pick<IndexShape, "kind">, field: string, v
 function encodeNumber(value: number): string {
   // `+ 0` removes −0. Negative doubles sort backwards.
   double.setFloat64(0, value + 0);
-  let text = "";
-  for (let at = 0; at < 8; at++) text += HEX[double.getUint8(at) ^ (value < 0 ? 0xff : at === 0 ? 0x80 : 0)]!;
-  return text;
+  for (let at = 0; at < 8; at++) doubleBytes[at]! ^= value < 0 ? 0xff : at === 0 ? 0x80 : 0;
+  return doubleBytes.toHex();
 }
 
 function encodeText(field: string, role: "the key" | "in an index", text: string): string {

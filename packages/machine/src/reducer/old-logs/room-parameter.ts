@@ -40,7 +40,7 @@ export function readRoomParameter(fn: (...all: never[]) => unknown, index: numbe
   if (text.startsWith("{") && fn.length > index) return "room";
   const [, rest, name, byDefault] = PARAMETER.exec(text) ?? [];
   if (name === undefined) return "unclear";
-  const word = `(?<![\\w$])${name.replaceAll("$", "\\$")}(?![\\w$])`;
+  const word = `(?<![\\w$])${RegExp.escape(name)}(?![\\w$])`;
   const uses = source.match(new RegExp(word, "g"))!.length - 1;
   if (uses === 0) return "unused";
   const usesMember = new RegExp(`${word}\\s*\\??\\.\\s*(?:key|dateMs|send|addJob)\\b`).test(source);

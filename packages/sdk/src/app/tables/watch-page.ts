@@ -69,8 +69,7 @@ function findSharedPage(tenant: Tenant, selection: Selection, paging: TablePageO
     limit,
     descending,
   ]);
-  const pages = sharedPages.get(sender) ?? new Map<string, SharedPage>();
-  sharedPages.set(sender, pages);
+  const pages = sharedPages.getOrInsertComputed(sender, () => new Map());
   const read: Read = (own, earlier) =>
     withPreparation(async () => {
       const reading = { ...tenant, options: own };
@@ -78,8 +77,7 @@ function findSharedPage(tenant: Tenant, selection: Selection, paging: TablePageO
       if (!earlier?.stored.length) await checkPageTypes(reading, selection, after, page);
       return page;
     });
-  if (!pages.has(id)) pages.set(id, new SharedPage(keyspace, read, options, () => pages.delete(id)));
-  return pages.get(id)!;
+  return pages.getOrInsertComputed(id, () => new SharedPage(keyspace, read, options, () => pages.delete(id)));
 }
 
 function isSamePage(one: ReadPage, other: ReadPage): boolean {

@@ -58,8 +58,7 @@ async function compareWithNeighbors(
   given: readonly string[] | null,
 ): Promise<void> {
   const { table } = tenant;
-  const known = confirmed.get(table) ?? new Set<string>();
-  confirmed.set(table, known);
+  const known = confirmed.getOrInsertComputed(table, () => new Set());
   const values = [...selection.fixed, selection.from];
   let neighbors = given;
   for (const [at, field] of (selection.index?.fields ?? [table.key]).entries()) {

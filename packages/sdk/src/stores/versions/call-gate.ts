@@ -48,8 +48,8 @@ export class CallGate {
         outcome: "not-applied",
       });
     const earlier = this.#lastTurn;
-    let endTurn!: () => void;
-    this.#lastTurn = new Promise<void>((resolve) => (endTurn = resolve)).then(() => earlier);
+    const { promise: turnEnded, resolve: endTurn } = Promise.withResolvers<void>();
+    this.#lastTurn = turnEnded.then(() => earlier);
     this.#waitingCount += 1;
     try {
       const { timeoutMs = 0, signal } = remaining();

@@ -74,8 +74,7 @@ export class StandbyGhost extends IgnoringObserver {
     const timeline = timelineOf(node)!;
     const place = `slot ${slot} of group ${group}`;
     const value = `${origin} ${kind} ${crc32c(bytes)}`;
-    const values = this.#entries.get(place) ?? new Map<string, string>();
-    this.#entries.set(place, values);
+    const values = this.#entries.getOrInsertComputed(place, () => new Map());
     if ((values.get(timeline) ?? value) !== value)
       this.#run.fail("Y3", `node ${node.id} has another entry in ${place}`);
     values.set(timeline, value);

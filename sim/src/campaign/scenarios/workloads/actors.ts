@@ -235,8 +235,7 @@ class Workers {
       timeoutMs: 400,
       handle: async (calls: readonly number[], [kind, call]: Message, { key, token, callId, signal }) => {
         this.lastStates.set(key, calls);
-        const holder = this.#holders.get(`${key} ${token}`) ?? { client, isBusy: false };
-        this.#holders.set(`${key} ${token}`, holder);
+        const holder = this.#holders.getOrInsert(`${key} ${token}`, { client, isBusy: false });
         if (holder.client !== client || holder.isBusy) run.fail("Y11", `the token ${token} of ${key} is used twice`);
         if ((this.#lastHolders.get(key) ?? client) !== client) run.hit("actor taken over");
         this.#lastHolders.set(key, client);

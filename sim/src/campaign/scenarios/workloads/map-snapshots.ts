@@ -79,8 +79,7 @@ export class MapSnapshots extends IgnoringObserver {
 
   #noteChunk(id: number, step: MapStep, chunk: Uint8Array | null): void {
     const node = this.#cluster.node(id);
-    const steps = this.#unfinished.get(id) ?? new Set();
-    this.#unfinished.set(id, steps);
+    const steps = this.#unfinished.getOrInsertComputed(id, () => new Set());
     if (node.isUp && chunk !== null && endsInFiller(chunk)) {
       steps.add(step);
       this.#cluster.reached(node, step, MAIN_GROUP);

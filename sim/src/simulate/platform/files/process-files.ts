@@ -61,8 +61,7 @@ const byProcess = new WeakMap<VirtualPlatform, ProcessFiles>();
 export function findFiles(): ProcessFiles | undefined {
   const { run, process } = findContext() ?? {};
   if (process === undefined) return undefined;
-  if (!byProcess.has(process)) byProcess.set(process, new ProcessFiles(run!, process));
-  return byProcess.get(process);
+  return byProcess.getOrInsertComputed(process, () => new ProcessFiles(run!, process));
 }
 
 export class ProcessFiles {

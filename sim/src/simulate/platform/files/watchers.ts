@@ -70,10 +70,10 @@ export function watchFile(files: ProcessFiles, { values: [given, second, third],
   // Node throws its error.
   if (typeof listener !== "function") return proceed();
   const path = resolve(validPathOf(given as PathLike));
-  if (!pollers.has(files)) pollers.set(files, new Map());
-  const own = pollers.get(files)!;
-  if (!own.has(path)) own.set(path, new Poller(path, hasOptions ? second : {}));
-  return own.get(path)!.on("change", listener as Method);
+  const own = pollers.getOrInsertComputed(files, () => new Map());
+  return own
+    .getOrInsertComputed(path, () => new Poller(path, hasOptions ? second : {}))
+    .on("change", listener as Method);
 }
 
 export function unwatchFile(files: ProcessFiles, { values: [given, listener] }: PatchedCall): void {

@@ -55,7 +55,10 @@ function dispatch({ context, values }: PatchedCall): boolean {
   const [options, handler] = values as [Dispatch, Handler | ControlledHandler];
   checkUrl(context, new URL(options.origin));
   const process = context.process!;
-  if (!agents.has(process)) agents.set(process, new http.Agent(POOL));
-  new Exchange(options, toHandler(handler), agents.get(process)!).start();
+  new Exchange(
+    options,
+    toHandler(handler),
+    agents.getOrInsertComputed(process, () => new http.Agent(POOL)),
+  ).start();
   return true;
 }

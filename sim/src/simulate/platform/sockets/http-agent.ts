@@ -32,8 +32,7 @@ function divide(agent: http.Agent, run: RunScope): void {
     Object.defineProperty(agent, name, {
       get() {
         const process = contexts.getStore()?.process;
-        if (!values.has(process)) values.set(process, create());
-        return values.get(process);
+        return values.getOrInsertComputed(process, () => create());
       },
       set(value) {
         values.set(contexts.getStore()?.process, value);

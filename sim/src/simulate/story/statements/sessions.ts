@@ -17,8 +17,7 @@ export class Sessions {
   }
 
   create(story: Story, connection: Connection): Session {
-    const names = this.#names.get(connection.client) ?? new ConnectionNames();
-    this.#names.set(connection.client, names);
+    const names = this.#names.getOrInsertComputed(connection.client, () => new ConnectionNames());
     return new Session(story, connection, this.#createDecoder, names);
   }
 }
