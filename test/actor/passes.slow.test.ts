@@ -150,22 +150,17 @@ test("calls go on when the worker's node cannot reach the node that issued their
   assert.equal(await call(1), 2);
 });
 
-test("a worker serves all callers while its nodes know no passes, but never again once it has demanded them", async (t) => {
+test("a worker serves no call while the nodes refuse to check its caller", async (t) => {
   const { world, startWorker, startCaller, forged } = await setUpRights(t);
   const { q, send } = await startWorker("https://a/");
-  const askNode = q.client.askNode.bind(q.client);
-  const refusalOfOldNode = new QuorateError("DENIED", "no", { outcome: "not-applied", reason: "needs-admin" });
-  const askOldNode = () => Promise.reject(refusalOfOldNode);
-  q.client.askNode = askOldNode;
-  const call = startCaller("reader");
-  assert.equal(await call(1), 1);
-
-  q.client.askNode = askNode;
-  await world.sleep(30_000);
-  await assert.rejects(call(1), { code: "DENIED" });
-  q.client.askNode = askOldNode;
+  await startCaller("caller")(1);
   await world.sleep(VERDICT_MS);
-  assert.equal((await send(forged())).kind, "retry");
+  const refusal = await q.client
+    .askNode(q.client.endpoints()[0].endpoint, "no-such-topic", new Uint8Array(0))
+    .catch((error) => error);
+  assert.ok(refusal instanceof QuorateError);
+  q.client.askNode = () => Promise.reject(refusal);
+  assert.equal((await send(forged({ pass: "" }))).kind, "retry");
 });
 
 test("a worker takes plain HTTP only from its own machine", async (t) => {

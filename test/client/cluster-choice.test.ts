@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLIENT_LIMITS } from "@quorate/client";
+import { CLIENT_LIMITS, lastRaiseCodec } from "@quorate/client";
 import {
   clientWithSession,
   endpointOf,
@@ -14,11 +14,11 @@ const [OWN, OTHER] = [0xa, 0xb];
 const RESTORED_REVISION = 1.8e15;
 const [TUNNEL, REPORTED] = [1, 2];
 
-/** The nodes are of 0.8.0, which lacks the record of raises. Each cluster but the client's own was restored. */
+/** No cluster has had a raise. Each cluster but the client's own was restored. */
 function answerRequests(connection: ScriptedConnection, clusterId: number): void {
   const revision = clusterId === OWN ? 1 : RESTORED_REVISION;
   for (const frame of connection.sent("read")) connection.reply(frame, Uint8Array.of(clusterId), revision);
-  for (const frame of connection.sent("node-request")) connection.refuse(frame, "BAD_COMMAND");
+  for (const frame of connection.sent("node-request")) connection.reply(frame, lastRaiseCodec.encode([0, 0]));
 }
 
 /** The client's tunnel has broken. Each connection reaches the cluster that `clusters` has for its address, or is refused. */

@@ -2,7 +2,7 @@ import { countValues, QuorateError, tooManyValues, UNCOUNTED_BYTES_MAX, VALUES_M
 import type { ClientLimits } from "./limits.ts";
 
 /**
- * Returns `TOO_LARGE` for a request that a node would refuse, or that could end a node of an earlier release.
+ * Returns `TOO_LARGE` for a request that a node would refuse.
  *
  * @param what - the subject of the message.
  */

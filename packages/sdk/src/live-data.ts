@@ -17,7 +17,7 @@ export interface LiveData {
   readonly slots: readonly LiveSlot[];
   /**
    * The present log time of the main group, which goes on while nobody writes. This and `lockCount` are absent while
-   * the replica cannot be read, and on nodes of the last release.
+   * the replica cannot be read.
    */
   readonly logTimeMs?: number;
   /** Number of locks that are not free. A client can learn it only by listing them all. */

@@ -131,7 +131,7 @@ export class Copies {
     const parts: Uint8Array[] = [];
     for (let position = 0, bytesTotal = Infinity; position < bytesTotal; position += parts.at(-1)!.length) {
       if (parts.length === abandonsAfter) return null;
-      // The first pause is that of a client which renews no lease, as those of 0.8.0.
+      // The first pause is that of a client which has not yet renewed its lease.
       if (freezes && parts.length === 1) {
         for (let leftMs = pauseMs; leftMs >= 0 && process.isAlive; leftMs -= RENEWAL_MS) {
           replica.renewSnapshot!(slot, holder);

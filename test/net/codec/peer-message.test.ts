@@ -101,8 +101,6 @@ test("an announcement tells of full memory, and whether its timeline is open", (
     { memory: { level: "full", isPassing: false } },
     { logExhausted: true },
     { nodeJs: "24.1.0" },
-    { rareHeartbeats: true },
-    { lendsBytes: true },
     { invitation: { nodes: [1, 3], kept: [{ number: 2, id: 7 }] } },
     { calmHeartbeatMs: 100 },
     ...timelines,
@@ -119,7 +117,7 @@ for (const { level, isPassing, fields } of [
   { level: "overdrawn", isPassing: false, fields: "diskFull diskLow" },
   { level: "overdrawn", isPassing: true, fields: "diskFull diskLow regainsSpace" },
 ])
-  test(`a ${isPassing ? "passing" : "lasting"} ${level} disk is announced by the fields of 0.8.0: ${fields}`, () => {
+  test(`a ${isPassing ? "passing" : "lasting"} ${level} disk is announced by the fields ${fields}`, () => {
     const given = announcement({ disk: { level, isPassing } });
     const names = encodeAnnouncement(given).flatMap(([name, value]) => (value === true ? [name] : []));
     assert.equal(names.join(" "), fields);

@@ -106,7 +106,7 @@ test("the verdict names a stalled disk, and a node that avoids leading", () => {
 
 for (const { what, third, mayFail } of [
   { what: "a full disk", third: { diskFull: 1, diskUsedPercent: 100 }, mayFail: false },
-  { what: "a full disk, in an older release", third: { diskFull: 1 }, mayFail: false },
+  { what: "a full disk of unknown size", third: { diskFull: 1 }, mayFail: false },
   { what: "a shortage that checkpoints will end", third: { diskFull: 1, diskUsedPercent: 70 }, mayFail: true },
   { what: "full memory", third: { memory: "full" }, mayFail: false },
   { what: "a stalled disk", third: { diskStalled: 1 }, mayFail: false },

@@ -2,7 +2,7 @@
  * Decides which calls a worker serves (see `passes.ts`). It asks the cluster about each pass at most twice a second, and
  * serves no call that it cannot check.
  */
-import { hasCode, QuorateError, reasonOf } from "@quorate/base";
+import { reasonOf } from "@quorate/base";
 import type { CallReply, CallRequest } from "../messages.ts";
 import { CHECK_PASS_TOPIC, passCheckCodec, type PassVerdict, passVerdictCodec } from "../passes.ts";
 import type { WorkerContext } from "./context.ts";
@@ -30,7 +30,6 @@ export class Admission {
   #runningChecks = 0;
   /** When the worker asked, if the last verdict was `open`. */
   #openSinceMs = -Infinity;
-  #hasDemandedPasses = false;
 
   constructor(context: WorkerContext) {
     this.#context = context;
@@ -49,11 +48,7 @@ export class Admission {
     if (typeof verdict === "object")
       return retryReply("NO_WORKER", `The worker at ${url} cannot check its caller: ${reasonOf(verdict.error)}`);
     if (verdict !== "invalid") return null;
-    // A caller of 0.8.0 ignores `needsPass`, and shows this reason.
-    const reason =
-      pass === ""
-        ? `The worker at ${url} needs proof of the caller's rights. Upgrade the caller to 0.9.0, and give its token --actor ${actor}.`
-        : `The cluster has not confirmed the caller's rights to the worker at ${url}.`;
+    const reason = `The cluster has not confirmed the caller's rights to the worker at ${url}.`;
     return { kind: "failed", code: "DENIED", reason, mayBeSaved: false, needsPass: true };
   }
 
@@ -72,7 +67,6 @@ export class Admission {
     const verdict = this.#ask(actor, pass)
       .then((answer) => {
         this.#openSinceMs = answer === "open" ? nowMs : -Infinity;
-        this.#hasDemandedPasses ||= answer !== "open";
         return answer;
       })
       .catch((error: unknown) => ({ error }))
@@ -84,17 +78,6 @@ export class Admission {
 
   async #ask(actor: string, pass: string): Promise<PassVerdict> {
     const content = passCheckCodec.encode({ actor, url: this.#context.url, pass });
-    try {
-      return passVerdictCodec.decode(await this.#context.askAnyNode(CHECK_PASS_TOPIC, content, CHECK_TIMEOUT_MS));
-    } catch (error) {
-      // No cluster demands passes while it has nodes of 0.8.0. Without a pass, no caller can have provoked this error.
-      if (pass === "" && !this.#hasDemandedPasses && isUnknownTopic(error)) return "open";
-      throw error;
-    }
+    return passVerdictCodec.decode(await this.#context.askAnyNode(CHECK_PASS_TOPIC, content, CHECK_TIMEOUT_MS));
   }
-}
-
-/** A node tells only administrators that it does not know a topic. */
-function isUnknownTopic(error: unknown): boolean {
-  return hasCode(error, "BAD_COMMAND") || (error instanceof QuorateError && error.reason === "needs-admin");
 }

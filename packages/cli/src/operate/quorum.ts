@@ -17,7 +17,7 @@ export interface NodeAnswer {
   readonly [field: string]: string | number | undefined;
 }
 
-/** Whether the node answers, but has stopped serving. The state of an older node does not always show that. */
+/** Whether the node answers, but has stopped serving. `error` is that of its replica of the main group. */
 export function hasFailed({ state, error = "" }: NodeAnswer): boolean {
   return state === "failed" || error !== "";
 }

@@ -184,7 +184,6 @@ async function add(name: string, options: AddOptions): Promise<void> {
     withApp("writeRoom"),
     withApp("lock"),
   ];
-  // The right uses only fields that nodes of 0.8.0 know, so that tokens can get it before an upgrade.
   const services = options.actor.map(serviceOf);
   const grants: Grants = {
     read: [...read, ...services.map((service) => announcementKey(service, ""))],

@@ -41,7 +41,7 @@ export function sendProbe(link: Link, probe: (id: number) => ClientFrame, done: 
   });
 }
 
-/** Whether the node will never answer the probe. One of 0.8.0 lacks `last-raise`, and tells only admins the revision. */
+/** Whether the node will never answer the probe. */
 export function isUnanswerable(answer: ProbeAnswer): boolean {
   return answer?.kind === "error" && FINAL_CODES.has(answer.code as Code);
 }

@@ -51,7 +51,7 @@ export interface Verdict {
 
 const SUCCESSOR: Verdict = { objection: null };
 const UNREADABLE =
-  "its nodes do not tell this client their revision. Check the addresses. If it is the right cluster, upgrade it, or restart this program.";
+  "its nodes do not tell this client their revision. Check the addresses. If it is the right cluster, restart this program.";
 
 export class Succession {
   /** Null unless the client refuses its own cluster. */
@@ -105,11 +105,11 @@ export class Succession {
     }
 
     const [main, raise] = await Promise.all([askRevision(1), ask(lastRaiseProbe)]);
-    if (isUnanswerable(main)) return { objection: UNREADABLE };
-    if (main?.kind !== "reply" || (raise?.kind !== "reply" && !isUnanswerable(raise))) return null;
+    if (isUnanswerable(main) || isUnanswerable(raise)) return { objection: UNREADABLE };
+    if (main?.kind !== "reply" || raise?.kind !== "reply") return null;
     const { revision } = main;
     const refuse = (why: string): Verdict => ({ objection: `${why}. ${this.#advise(Math.max(seen, revision))}` });
-    const lastRaise = raise?.kind === "reply" ? tryDecode((bytes) => lastRaiseCodec.decode(bytes), raise.bytes) : null;
+    const lastRaise = tryDecode((bytes) => lastRaiseCodec.decode(bytes), raise.bytes);
     const mustBeRecent = rollback !== null || link.clusterName !== this.name;
     if (!this.#isDeclared(id, revision, lastRaise ?? [0, 0], mustBeRecent)) {
       if (mayBeBack) return null;

@@ -53,7 +53,7 @@ export class SnapshotLeases {
   #renewAt(endpoint: string, leases: readonly Lease[]): void {
     const content = renewalCodec.encode(leases.map(({ group, slot }) => [group, slot] as const));
     this.#client.askNode(endpoint, RENEW_TOPIC, content, { timeoutMs: RENEWAL_MS }).catch((error: unknown) => {
-      // A node of 0.8.0 refuses, and keeps its snapshots anyway. If a lease does end, the download reports that.
+      // The next renewal may arrive in time. If a lease does end, the download reports that.
       if (!(error instanceof QuorateError)) throw error;
     });
   }

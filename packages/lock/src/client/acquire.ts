@@ -49,7 +49,7 @@ export async function acquireLocks(requested: Acquisition): Promise<HeldLock | n
       try {
         created = await createRequest(acquisition, diagnosis, cancellation);
       } catch (error) {
-        if (acquisition.deadline === undefined || !mayLackDeadlines(error)) throw error;
+        if (acquisition.deadline === undefined || !lacksDeadlines(error)) throw error;
         acquisition = { ...acquisition, deadline: undefined };
         continue;
       }
@@ -79,13 +79,9 @@ export async function acquireLocks(requested: Acquisition): Promise<HeldLock | n
   }
 }
 
-/**
- * Whether the nodes may have refused a deadline because their upgrade is not complete. Only the holder's own timer then
- * enforces `holdMsMax`. A node of 0.8.0 asks for the role admin if it cannot decode a command.
- */
-function mayLackDeadlines(error: unknown): boolean {
-  if (!(error instanceof QuorateError) || error.outcome !== "not-applied") return false;
-  return error.code === "NOT_ACTIVE" || error.reason === "needs-admin" || error.reason === "not-understood";
+/** Whether the version with deadlines is not in force yet. Only the holder's own timer then enforces `holdMsMax`. */
+function lacksDeadlines(error: unknown): boolean {
+  return error instanceof QuorateError && error.outcome === "not-applied" && error.code === "NOT_ACTIVE";
 }
 
 /** A lock request holds its locks under `token`. Its lease counts from `sentAt`. */

@@ -84,7 +84,7 @@ export interface Deadline {
   readonly secret: string;
 }
 
-/** The `id` of every lease. So listings keep the form that clients of 0.8.0 read. */
+/** The `id` of every lease. No request of a session has this number. */
 export const LEASE_REQUEST_NUMBER: number = Number.MAX_SAFE_INTEGER;
 
 /** Whether the lock request belongs to no session. */

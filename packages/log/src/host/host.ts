@@ -671,8 +671,6 @@ function createAnnouncement(
     limits: { commandBytesMax: limits.commandBytesMax, entryBytesMax: entryBytesMax(walLimits) },
     settings: Object.fromEntries(compositeList.flatMap((composite) => Object.entries(composite.limits))),
     addresses: [],
-    rareHeartbeats: true,
-    lendsBytes: true,
   };
 }
 

@@ -154,10 +154,6 @@ export interface Announcement {
   readonly clusterId?: number;
   /** See `HostOptions.nodeJs`. */
   readonly nodeJs?: string;
-  /** Always set. Without it, a peer of 0.8.0 would never send `NodeHeartbeat.allowsRare`. */
-  readonly rareHeartbeats?: true;
-  /** Always set. Without it, a peer of 0.8.0 would never send `BytesWanted`. */
-  readonly lendsBytes?: true;
   /** The interval of this node's heartbeats while all nodes are calm. Absent while it waits for an invitation. */
   readonly calmHeartbeatMs?: number;
 }

@@ -37,7 +37,7 @@ export function lineageOf(caller: Caller): Lineage {
   return (caller as { readonly [LINEAGE]?: Lineage })[LINEAGE] ?? ONE_CLUSTER;
 }
 
-/** Returns null before a node has answered, with nodes that send no id, and for a connection that a user has made by hand. */
+/** Returns null before a node has answered, and for a connection that a user has made by hand. */
 export function clusterOf(caller: Caller | undefined): ClusterIdentity | null {
   return caller === undefined ? null : (lineageOf(caller).presentCluster?.() ?? null);
 }

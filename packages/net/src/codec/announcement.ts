@@ -30,8 +30,6 @@ export function encodeAnnouncement({
   invitation,
   clusterId,
   nodeJs,
-  rareHeartbeats,
-  lendsBytes,
   calmHeartbeatMs,
 }: Announcement): readonly Tuple[] {
   return [
@@ -48,8 +46,6 @@ export function encodeAnnouncement({
       : [["invitation", [invitation.nodes, invitation.kept.map(({ number, id }) => [number, id])]]]),
     ...(clusterId === undefined ? [] : [["clusterId", clusterId]]),
     ...(nodeJs === undefined ? [] : [["nodeJs", nodeJs]]),
-    ...(rareHeartbeats === true ? [["rareHeartbeats", true]] : []),
-    ...(lendsBytes === true ? [["lendsBytes", true]] : []),
     ...(calmHeartbeatMs === undefined ? [] : [["calmHeartbeatMs", calmHeartbeatMs]]),
   ];
 }
@@ -90,15 +86,13 @@ export function decodeAnnouncement(value: unknown): Announcement {
     ...(fields.has("invitation") ? { invitation: readInvitation(fields.get("invitation")) } : {}),
     ...(fields.has("clusterId") ? { clusterId: readNatural(fields.get("clusterId")) } : {}),
     ...(fields.has("nodeJs") ? { nodeJs: readText(fields.get("nodeJs")) } : {}),
-    ...(fields.get("rareHeartbeats") === true ? { rareHeartbeats: true } : {}),
-    ...(fields.get("lendsBytes") === true ? { lendsBytes: true } : {}),
     ...(fields.has("calmHeartbeatMs") ? { calmHeartbeatMs: readNatural(fields.get("calmHeartbeatMs")) } : {}),
   };
 }
 
 function encodeDisk(disk: Shortage | undefined): readonly Tuple[] {
   const names = [...DISK_FIELDS[disk?.level ?? "none"], ...(disk?.isPassing === true ? ["regainsSpace"] : [])];
-  return [...(names.includes("diskFull") ? [] : [["diskFull", false]]), ...names.map((name) => [name, true])];
+  return names.map((name) => [name, true]);
 }
 
 function readDisk(isSet: (name: string) => boolean): Pick<Announcement, "disk"> {

@@ -24,7 +24,7 @@ export interface ReducerState {
 }
 
 /** After these errors, another node would say the same. */
-const FINAL_CODES: readonly Code[] = ["BAD_OPTION", "ABORTED", "TOO_LARGE", "MACHINE_FAULT"];
+const FINAL_CODES: readonly Code[] = ["BAD_OPTION", "ABORTED", "DENIED", "TOO_LARGE", "MACHINE_FAULT"];
 
 export class MachineReader {
   readonly #client: Client;
@@ -59,9 +59,7 @@ export class MachineReader {
     try {
       return (await this.#describe({ machine, minRevision: 0, cursor: 0 }))[0]?.kind ?? null;
     } catch (error) {
-      // Nodes of 0.8.0 refuse the topic.
-      if (error instanceof QuorateError && ["UNKNOWN_MACHINE", "DENIED", "BAD_COMMAND"].includes(error.code))
-        return null;
+      if (hasCode(error, "UNKNOWN_MACHINE", "DENIED")) return null;
       throw error;
     }
   }
@@ -144,7 +142,7 @@ export class MachineReader {
     return this.#client.askNode(endpoint, topic, machineCodecs.request.encode(request), this.#options);
   }
 
-  /** During an upgrade, a node may lack the machine or the topic. For a token, an unknown topic is `DENIED`. */
+  /** During an upgrade, a node may lack the machine. */
   async #onAnyNode<T>(work: (endpoint: string) => Promise<T>): Promise<T> {
     const rank = ({ endpoint, state }: { endpoint: string; state: string }): number =>
       endpoint === this.#endpoint ? 0 : state === "open" ? 1 : 2;
@@ -156,7 +154,6 @@ export class MachineReader {
         return result;
       } catch (error) {
         if (!(error instanceof QuorateError) || FINAL_CODES.includes(error.code)) throw error;
-        if (error.code === "DENIED" && endpoint === this.#endpoint) throw error;
         errors.push(error);
       }
     }
