@@ -84,15 +84,9 @@ describe("the release, installed alone into an empty folder", () => {
     assert.equal(prepared.code, 0, prepared.stderr);
   });
 
-  test("has its licence, no sources, and needs no build tool", () => {
-    const files = readdirSync(join(folder, "node_modules/quorate")).filter((name) => !name.endsWith(".md"));
-    const folders = ["bench", "bin", "deploy", "dist", "docs", "examples", "node_modules"];
-    assert.deepEqual(files.sort(), ["LICENSE", ...folders, "package.json", "packages", "sim", "template"]);
-    // The commands that have run so far have cached their compiled code.
+  test("needs no build tool, and caches its compiled code", () => {
+    // The commands that have run so far have written this.
     assert.deepEqual(readdirSync(join(folder, "node_modules/quorate/node_modules")), [".cache"]);
-    assert.deepEqual(readdirSync(join(folder, "node_modules/quorate/packages/log")).sort(), ["FORMAT.md", "README.md"]);
-    for (const name of ["bench", "packages/kv", "packages/lock", "packages/paxos", "sim"])
-      assert.deepEqual(readdirSync(join(folder, "node_modules/quorate", name)), ["README.md"], name);
     const installed = readdirSync(join(folder, "node_modules"));
     for (const tool of ["esbuild", "tsx", "@quorate"]) assert.ok(!installed.includes(tool), tool);
   });

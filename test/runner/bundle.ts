@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
-import { build, type Plugin } from "esbuild";
+import { build, type BuildOptions, type Plugin } from "esbuild";
 import { ROOT, TEST_FOLDER } from "./find.ts";
 
 function listSources(folder: string): string[] {
@@ -27,7 +27,7 @@ const RUNNER_FOLDER = join(TEST_FOLDER, "runner");
 const SEEDED_FAST_CHECK = join(RUNNER_FOLDER, "seeded-fast-check.ts");
 
 function matchPaths(paths: readonly string[]): RegExp {
-  return new RegExp(`^(?:${paths.map((path) => path.replaceAll(/[\\^$.*+?()[\]{}|]/gu, "\\$&")).join("|")})$`);
+  return new RegExp(`^(?:${paths.map((path) => RegExp.escape(path)).join("|")})$`);
 }
 
 /** Bundles the workspace packages, and leaves out libraries and `quorate`, the build that users get. */
@@ -41,14 +41,55 @@ const WORKSPACE: Plugin = {
     bundler.onLoad({ filter: matchPaths(LOCATED_FILES) }, ({ path }) => {
       const url = JSON.stringify(pathToFileURL(path).href);
       const contents = readFileSync(path, "utf8")
-        .replaceAll("import.meta.url", () => url)
-        .replaceAll("import.meta.filename", () => JSON.stringify(path))
-        .replaceAll("import.meta.dirname", () => JSON.stringify(dirname(path)))
+        .replaceAll(/import\.meta\.url/gu, () => url)
+        .replaceAll(/import\.meta\.filename/gu, () => JSON.stringify(path))
+        .replaceAll(/import\.meta\.dirname/gu, () => JSON.stringify(dirname(path)))
         .replaceAll(/import\.meta\.resolve\(("\.[^"]*")\)/gu, (_call, name) => `new URL(${name}, ${url}).href`);
       return { contents, loader: "ts" };
     });
   },
 };
+
+const COMMON_OPTIONS: BuildOptions = {
+  bundle: true,
+  // The root package declares that its files have no side effects, but those of tests are the point.
+  ignoreAnnotations: true,
+  format: "esm",
+  platform: "node",
+  target: "node26",
+  conditions: ["quorate-source"],
+  tsconfig: join(ROOT, "tsconfig.base.json"),
+  plugins: [WORKSPACE],
+};
+
+function importAll(modules: readonly string[]): string {
+  return modules.map((module) => `import ${JSON.stringify(module)};\n`).join("");
+}
+
+export interface Imports {
+  /** The modules that are bundled, as paths from the root. */
+  readonly modules: readonly string[];
+  readonly libraries: readonly string[];
+}
+
+/** Returns the imports of each module in the bundles of `files`, by its path from `root`. */
+export async function listImports(root: string, files: readonly string[]): Promise<Map<string, Imports>> {
+  const { metafile } = await build({
+    ...COMMON_OPTIONS,
+    absWorkingDir: root,
+    stdin: { contents: importAll(files), resolveDir: root },
+    write: false,
+    metafile: true,
+  });
+  delete metafile.inputs["<stdin>"];
+  return new Map(
+    Object.entries(metafile.inputs).map(([module, { imports }]) => {
+      const modules = imports.filter(({ external }) => !external).map(({ path }) => path);
+      const libraries = imports.filter(({ external }) => external).map(({ path }) => path);
+      return [module, { modules, libraries }];
+    }),
+  );
+}
 
 export interface BundleOptions {
   /** Must be in the workspace, where Node finds `quorate` and the libraries. */
@@ -58,8 +99,9 @@ export interface BundleOptions {
   readonly hasSourceMap: boolean;
   /** A program that takes longer ends itself, and fails. The runner limits only single tests. */
   readonly timeoutMs: number;
-  /** The file to which the programs append the CPU time of each test file. */
-  readonly timesLog: string | undefined;
+  /** The file to which the programs append their CPU time. */
+  readonly timesLog: string;
+  readonly measuresEachFile: boolean;
 }
 
 function pathFor(file: string, folder: string, ending: string): string {
@@ -84,27 +126,23 @@ function bannerOf({ execArgv, timeoutMs }: BundleOptions): string {
 export async function bundle(processes: readonly (readonly string[])[], options: BundleOptions): Promise<string[]> {
   const entryPoints = processes.map((files) => {
     const path = pathFor(files[0]!, options.folder, ".js");
-    const modules = files.flatMap((file) =>
-      options.timesLog === undefined ? [file] : [file, writeMeasure(file, file === files.at(-1), options)],
-    );
-    writeFileSync(path, modules.map((module) => `import ${JSON.stringify(module)};\n`).join(""));
+    const modules = files.flatMap((file) => {
+      const isLast = file === files.at(-1);
+      return isLast || options.measuresEachFile ? [file, writeMeasure(file, isLast, options)] : [file];
+    });
+    writeFileSync(path, importAll(modules));
     return path;
   });
   await build({
+    ...COMMON_OPTIONS,
     entryPoints,
     outdir: options.folder,
     outExtension: { ".js": ".mjs" },
-    bundle: true,
-    // The root package declares that its files have no side effects, but those of tests are the point.
-    ignoreAnnotations: true,
-    format: "esm",
-    platform: "node",
-    target: "node26",
-    conditions: ["quorate-source"],
-    tsconfig: join(ROOT, "tsconfig.base.json"),
+    // A copy of the shared code in each program would be 400 MB, and take a minute.
+    splitting: true,
+    chunkNames: "shared/[hash]",
     sourcemap: options.hasSourceMap,
     banner: { js: bannerOf(options) },
-    plugins: [WORKSPACE],
   });
   return entryPoints.map((path) => path.replace(/\.js$/u, ".mjs"));
 }

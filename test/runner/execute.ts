@@ -15,6 +15,8 @@ export interface Order {
   readonly refusesSkips: boolean;
   /** Whether other tests, which run at the same time, get the CPU first. */
   readonly isInBackground: boolean;
+  /** Gets a line for each program that has passed without a skipped test. */
+  readonly passesLog: string;
 }
 
 /** The error in which Node's runner wraps what a test has thrown, or how its process has ended. */
@@ -73,6 +75,18 @@ tests.on("test:complete", ({ name, file = "", todo, details }) => {
   const ending = signal ?? exitCode;
   const why = ending === undefined ? (cause?.message ?? message) : `the process ended with ${ending}`;
   announce(`${name} (${basename(file)}, Node ${process.version})`, why);
+});
+// A process can fail after its summary, or end early without one, so a pass needs both events. They come in any order.
+const halfPassed = new Set<string>();
+function noteHalfOfPass(program: string): void {
+  if (halfPassed.has(program)) appendFileSync(order.passesLog, `${program}\n`);
+  halfPassed.add(program);
+}
+tests.on("test:summary", ({ file, success, counts }) => {
+  if (file !== undefined && success && counts.skipped === 0) noteHalfOfPass(file);
+});
+tests.on("test:complete", ({ name, file = "", details }) => {
+  if (details.passed && basename(name) === basename(file)) noteHalfOfPass(file);
 });
 const report = tests.compose(new spec());
 report.pipe(process.stdout);

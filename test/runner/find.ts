@@ -3,7 +3,7 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const TEST_FOLDER: string = fileURLToPath(new URL("..", import.meta.url));
-export const ROOT: string = resolve(TEST_FOLDER, "..");
+export const ROOT: string = resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
 export function testFilesUnder(folder: string): string[] {
   return readdirSync(folder, { recursive: true, encoding: "utf8" })
@@ -28,6 +28,27 @@ export type Tier = "quick" | "slow" | "release";
 export function tierOf(file: string): Tier {
   if (file.endsWith(".release.test.ts")) return "release";
   return file.endsWith(".slow.test.ts") ? "slow" : "quick";
+}
+
+/**
+ * The tests that compare the code with a list: of imports, limits, exports, commands, packed files, links, generated
+ * pages, and the places of planted bugs. They fail most often and take seconds, so CI runs them first.
+ */
+export const LISTS: readonly string[] = [
+  "house",
+  "compat/commands.test.ts",
+  "compat/surface.test.ts",
+  "docs/architecture-paths.test.ts",
+  "docs/limits.test.ts",
+  "docs/links.test.ts",
+  "docs/reference.slow.test.ts",
+  "release/packed-files.slow.test.ts",
+  "rules/anchors.slow.test.ts",
+  "sim/campaign/mutants/patches.test.ts",
+];
+
+export function isList(file: string): boolean {
+  return LISTS.some((name) => `${file}/`.startsWith(join(TEST_FOLDER, name, "/")));
 }
 
 /** Each test file directly in `test/model` declares at least one model. */

@@ -3,7 +3,7 @@
  * takes to bundle, load and optimize the code that they test.
  */
 import { readFileSync } from "node:fs";
-import { relative, sep } from "node:path";
+import { sep } from "node:path";
 import { isUnitTest, TEST_FOLDER, tierOf } from "./find.ts";
 
 const QUICK_FILES_PER_PROCESS_MAX = 100;
@@ -32,7 +32,7 @@ const LONG_FILES = [
 ];
 
 function nameOf(file: string): string {
-  return relative(TEST_FOLDER, file).replaceAll(sep, "/");
+  return file.slice(TEST_FOLDER.length).replaceAll(sep, "/");
 }
 
 /** Returns the index in `LONG_FILES`, or their number for any other file. */
@@ -50,6 +50,14 @@ function canShare(file: string): boolean {
   if (rankOf(file) < LONG_FILES.length) return false;
   if (isInRealTime(file)) return false;
   return !NEEDS_OWN_PROCESS.test(readFileSync(file, "utf8"));
+}
+
+/** Returns the files of shard `number`, from 1 to `count`. Whole processes are dealt out, so the long ones spread evenly. */
+export function selectShard(files: readonly string[], number: number, count: number): string[] {
+  return planProcesses(files)
+    .filter((_files, index) => index % count === number - 1)
+    .flat()
+    .sort();
 }
 
 /** Returns the files of each process, in the order in which the processes start. */

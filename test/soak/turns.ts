@@ -49,7 +49,7 @@ export class Turns {
     const command = [...assignments, "npm test --", ...args].join(" ");
     console.log(command);
     // With `--times`, the runner makes no source maps, which would take seconds of each turn.
-    const runner = ["--import", "tsx", "test/run.ts", "--no-build", "--times", "--jobs", "1"];
+    const runner = ["--import", "tsx", "test/run.ts", "--no-build", "--again", "--times", "--jobs", "1"];
     const child = spawn(process.execPath, [...runner, ...args], {
       cwd: ROOT,
       env: { ...process.env, ...variables, ...unlisted },
