@@ -49,6 +49,8 @@ const CHANGES = {
   "a property of an array": "state.rows.first = 1",
   "a property of a Map": "state.names['ann'] = 1",
   "a Map": "Map.prototype.set.call(state.names, 'ann', 1)",
+  getOrInsert: "state.names.getOrInsert('ann', 1)",
+  getOrInsertComputed: "state.names.getOrInsertComputed('ann', () => 1)",
   "a Set": "state.tags.clear()",
   "a Date": "state.day.setTime(9)",
   "a typed array": "state.cells[4] = 1",

@@ -26,6 +26,7 @@ test("a change that cannot be stored fails its call, in new and in stored rooms"
     { code: "s.at.zone = 5", message: /not extensible/ },
     { code: "s.bytes.name = 5", message: /not extensible/ },
     { code: "Map.prototype.set.call(s.map, 1, 2)", message: /through Map.prototype/ },
+    { code: "Map.prototype.getOrInsert.call(s.map, 1, 2)", message: /through Map.prototype/ },
     { code: "s.byId[Symbol()] = 5", message: /symbols/ },
     { code: 's.byId["__proto__"] = {}', message: /cannot have the key/ },
     { code: "s.list[0].all = s.list", message: /contain itself/ },
@@ -48,6 +49,24 @@ test("a change that cannot be stored fails its call, in new and in stored rooms"
   for (const key of ["r/new", "r/stored"])
     for (const [index, { code, message }] of cases.entries())
       await assert.rejects(app.call(key, `m${index}`), { message }, `${key}: ${code}`);
+});
+
+test("getOrInsert and using change the stored state, in small and in large maps", async (t) => {
+  const app = await start(t, [
+    { code: "for (let key = 0; key < 5_000; key++) s.map.set(key, [key])" },
+    { code: 's.map.getOrInsert("a", []).push(1); s.map.getOrInsertComputed("a", () => ["unused"]).push(2)' },
+    { code: 'using last = { [Symbol.dispose]: () => s.map.getOrInsertComputed("b", (key) => [key]).push(3) }' },
+    { code: 'return [s.map.get("a"), s.map.get("b")]' },
+  ]);
+  await app.call("r/large", "m0");
+  for (const key of ["r/small", "r/large"]) {
+    for (const method of ["m1", "m1", "m2"]) await app.call(key, method);
+    const expected = [
+      [1, 2, 1, 2],
+      ["b", 3],
+    ];
+    assert.deepEqual(await app.call(key, "m3"), expected, key);
+  }
 });
 
 test("the use of what a library has kept from an earlier call fails", async (t) => {

@@ -76,8 +76,7 @@ export class SharedData implements CallHooks {
     const sites = new Map<number, { readonly name: string; readonly values: unknown[] }>();
     for (const [site, name, read, write] of variables) {
       if (write !== null) this.#variables.push({ name, read, write, value: read() });
-      if (!sites.has(site)) sites.set(site, { name, values: [] });
-      sites.get(site)!.values.push(read());
+      sites.getOrInsert(site, { name, values: [] }).values.push(read());
     }
     for (const { name, values } of sites.values()) this.#watch(name, values);
     for (const own of classes) this.#watch(own.name, [own]);

@@ -43,8 +43,9 @@ interface OpenCall<Result> {
 
 export class RunningReplica<Command, Result> {
   readonly ended: AbortSignal;
+  readonly #startup = Promise.withResolvers<void>();
   /** Resolves when the feeder has started, or the replica has ended. */
-  readonly started: Promise<void>;
+  readonly started: Promise<void> = this.#startup.promise;
   readonly #stop = new AbortController();
   readonly #log: StoredLog;
   readonly #title: string;
@@ -67,7 +68,6 @@ export class RunningReplica<Command, Result> {
   readonly #barriers = new Set<(entries: readonly Place[]) => void>();
   /** These wait for the start, or for the end of a doubt. */
   readonly #held = new Set<() => void>();
-  #endStart!: () => void;
   #startWaits = 0;
 
   /** @param store - must be open. */
@@ -93,7 +93,6 @@ export class RunningReplica<Command, Result> {
         barrier: (limits) => this.barrier(limits),
         awaitsSnapshot: () => this.#feeder.state.current === "awaiting-snapshot",
       });
-    this.started = new Promise((resolve) => (this.#endStart = resolve));
     this.#warn = (what) => {
       try {
         onWarning(`${this.#subject} ${what}`);
@@ -226,8 +225,7 @@ export class RunningReplica<Command, Result> {
 
   /** Holds end in the order in which they have begun. */
   async #hold(limits: CallOptions): Promise<void> {
-    let release!: () => void;
-    const released = new Promise<void>((resolve) => (release = resolve));
+    const { promise: released, resolve: release } = Promise.withResolvers<void>();
     this.#held.add(release);
     this.#releaseHeld();
     await this.#limitWait(limits, released).finally(() => this.#held.delete(release));
@@ -329,7 +327,7 @@ export class RunningReplica<Command, Result> {
   #listen(): FeederListener<Result> {
     return {
       started: () => {
-        this.#endStart();
+        this.#startup.resolve();
         this.#releaseHeld();
       },
       isOwnCall: ({ tag }) => this.#calls.has(tag),
@@ -384,7 +382,7 @@ export class RunningReplica<Command, Result> {
   #end(reason: QuorateError): void {
     if (this.ended.aborted) return;
     this.#stop.abort(reason);
-    this.#endStart();
+    this.#startup.resolve();
     this.#releaseHeld();
     for (const wait of this.#waits.keys()) wait.end(reason);
     if (reason.code !== "CLOSED") this.#warn(`has stopped with ${reason.code}. ${reason.message}`);

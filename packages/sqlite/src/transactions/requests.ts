@@ -28,7 +28,7 @@ export class KeyedRequest {
   private constructor(key: string, requestDigest: Uint8Array) {
     this.#key = key;
     this.#keyHash = createHash("sha256").update(key).digest("hex");
-    this.#requestHash = Buffer.from(requestDigest).toString("hex");
+    this.#requestHash = requestDigest.toHex();
   }
 
   /**
