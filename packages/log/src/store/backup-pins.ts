@@ -12,8 +12,6 @@ import type { Snapshots } from "./snapshots.ts";
 /** How long a lease lasts after the freezing of a state, after the read of a part, and after a renewal. */
 const LEASE_MS = { frozen: 3_600_000, part: 60_000, renewed: 15_000 };
 const RECONNECT_MS = 5_000;
-/** A client closes a connection that it has not used for this long, unless it renews its leases, which 0.8.0 does not. */
-const UNUSED_CONNECTION_MS = 30_000;
 const CHECK_MS = 1_000;
 
 /** The connection of a client that reads snapshots. */
@@ -26,8 +24,6 @@ const NO_CONNECTION: LeaseHolder = { isConnected: true };
 
 interface Lease {
   untilMs: number;
-  /** From this time on, the end of the connection does not show that the client has gone. */
-  unusedFromMs: number;
 }
 
 interface HeldSnapshot {
@@ -75,20 +71,19 @@ export class BackupPins {
   }
 
   holdFrozen(slot: number, holder: LeaseHolder = NO_CONNECTION): void {
-    const nowMs = this.#clock.nowMs();
-    this.#hold(slot, holder, { untilMs: nowMs + LEASE_MS.frozen, unusedFromMs: nowMs + UNUSED_CONNECTION_MS });
+    this.#hold(slot, holder, { untilMs: this.#clock.nowMs() + LEASE_MS.frozen });
   }
 
   /** Without this, newer checkpoints would restart a slow download again and again. */
   holdForNextPart(slot: number, holder: LeaseHolder = NO_CONNECTION): void {
     const before = this.#held.get(slot)?.leases.get(holder);
     const untilMs = Math.max(before?.untilMs ?? -Infinity, this.#clock.nowMs() + LEASE_MS.part);
-    this.#hold(slot, holder, { untilMs, unusedFromMs: Infinity });
+    this.#hold(slot, holder, { untilMs });
   }
 
   /** Also shortens the lease: a client that renews has given up once it stops. */
   renew(slot: number, holder: LeaseHolder = NO_CONNECTION): void {
-    this.#hold(slot, holder, { untilMs: this.#clock.nowMs() + LEASE_MS.renewed, unusedFromMs: Infinity });
+    this.#hold(slot, holder, { untilMs: this.#clock.nowMs() + LEASE_MS.renewed });
   }
 
   release(slot: number, holder: LeaseHolder = NO_CONNECTION): void {
@@ -129,8 +124,7 @@ export class BackupPins {
     const nowMs = this.#clock.nowMs();
     for (const [slot, { leases }] of this.#held)
       for (const [holder, lease] of leases) {
-        const isUnused = nowMs >= lease.unusedFromMs;
-        if (!holder.isConnected && !isUnused) lease.untilMs = Math.min(lease.untilMs, nowMs + RECONNECT_MS);
+        if (!holder.isConnected) lease.untilMs = Math.min(lease.untilMs, nowMs + RECONNECT_MS);
         if (nowMs >= lease.untilMs) this.release(slot, holder);
       }
     this.#cancelCheck = null;
