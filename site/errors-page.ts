@@ -1,4 +1,4 @@
-import { type Code, codes, type Outcome, type Reason, REASONS } from "@quorate/base";
+import { type Code, codes, type Outcome, type Reason, REASON_CODES } from "@quorate/base";
 import type { RefusalCode } from "@quorate/kv";
 
 const REFUSED: readonly Outcome[] = ["not-applied"];
@@ -107,8 +107,8 @@ export function errorsPage(): string {
   const ofNodes = sorted
     .filter(({ code }) => OUTCOMES[code] === null)
     .map(({ code, meaning, action }) => `| \`${code}\` | ${meaning} | ${withCode(action)} |`);
-  const reasons = Object.entries(REASONS).map(
-    ([reason, { code }]) => `| \`${reason}\` | \`${code}\` | ${REASON_MEANINGS[reason as Reason]} |`,
+  const reasons = Object.entries(REASON_CODES).map(
+    ([reason, code]) => `| \`${reason}\` | \`${code}\` | ${REASON_MEANINGS[reason as Reason]} |`,
   );
   const refusals = Object.entries(REFUSALS).map(([refusal, text]) => `| \`${refusal}\` | ${text} |`);
   return `# Error codes

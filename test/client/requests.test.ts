@@ -1,3 +1,4 @@
+import { refusalFields } from "@quorate/base";
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
@@ -68,7 +69,11 @@ test("a call is sent again after an error that this release does not know", asyn
 test("the message of a machine's refusal begins with its reason", async () => {
   const { clock, node, call } = await clientWithSession();
   const refused = call();
-  node.refuse(node.last("call"), "REFUSED", { ...BY_LOG, message: "Request 1: the machine refused it: sold out" });
+  node.refuse(node.last("call"), "REFUSED", {
+    ...BY_LOG,
+    message: "Request 1: refused",
+    refusal: refusalFields("sold out"),
+  });
   await clock.settle();
   assert.match(refused.error.message, /^sold out\. The call to .* was refused\.$/);
   assert.equal(refused.error.detail.reason, "sold out");

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { table, typed } from "@quorate/app";
-import { REASONS } from "@quorate/base";
+import { QuorateError, REUSED_KEY, STORED_WORDS } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
 import { fromReducer, refuse } from "@quorate/machine";
 import { startCluster } from "./virtual-cluster.ts";
 
-const PHRASES = Object.values(REASONS).map(({ words }) => `they say: ${words}`);
+const PHRASES = [...Object.values(STORED_WORDS), ...Object.values(REUSED_KEY)].map((words) => `they say: ${words}`);
 const deskNamed = (name: string) =>
   fromReducer({
     name,
@@ -32,6 +32,18 @@ test("a machine's refusals and errors have no reason, even if they quote Quorate
     );
     await assert.rejects(q.machine(desk).read(words), { code: "BAD_COMMAND", reason: null }, words);
   }
+});
+
+test("a REFUSED error that a query makes itself reaches the client with its whole message", async (t) => {
+  const query = () => {
+    throw new QuorateError("REFUSED", "this query is closed on Sundays", { outcome: "not-applied" });
+  };
+  const desk = fromReducer({ name: "desk", version: 1, initial: 0, apply: (state) => [state, 0], query });
+  const q = (await startCluster(t, { nodes: 1, groups: 1, machines: [desk] })).connect();
+  await assert.rejects(q.machine(desk).read(0), {
+    code: "REFUSED",
+    detail: { reason: "this query is closed on Sundays" },
+  });
 });
 
 test("the keys of records do not change the reason of a table's refusal", async (t) => {

@@ -1,5 +1,5 @@
 /** Neighbours for the unit tests of a node's controllers: a replica and a connection that follow a script. */
-import { type Code, QuorateError } from "@quorate/base";
+import { type Code, QuorateError, refusalFields } from "@quorate/base";
 import { catalogMachine, rangesOf } from "@quorate/catalog";
 import { kvMachine } from "@quorate/kv";
 import {
@@ -13,7 +13,7 @@ import {
   rangesQueries,
   rangesResults,
 } from "@quorate/keyed";
-import { DATE_MACHINE, dateMachine, machineNameOf } from "@quorate/machine";
+import { DATE_MACHINE, dateMachine, machineNameOf, refusedError } from "@quorate/machine";
 import { MAJORITY } from "@quorate/paxos";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
 import { healthReportCodec, NO_MEMBERSHIP, TOPICS } from "@quorate/placement";
@@ -35,7 +35,7 @@ export function failure(code: Code, outcome: QuorateError["outcome"] = "not-appl
 
 /** The error with which a group aborts an attempt. */
 export function aborting(cause: string, part = 0): QuorateError {
-  return new QuorateError("REFUSED", "refused", { outcome: "not-applied", detail: { reason: `${cause} ${part} ` } });
+  return refusedError(refusalFields(`${cause} ${part} `), "The call", { outcome: "not-applied" });
 }
 
 /** `outcome` becomes the value of `promise`, or the code of its error. */

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeTuple, encodeTuple } from "@quorate/base";
 import {
-  explainedGroupCodec,
+  encodePlacementStatus,
   forwardedRequestCodec,
   NO_MEMBERSHIP,
   nodeReportCodec,
+  placementRequestCodec,
   type PlacementStatus,
   placementStatusCodec,
   plan,
@@ -53,12 +54,16 @@ test("the status of the placement is the same after it was sent", () => {
     notes: [
       { text: "no leader reports, so nothing is done", groups: [3, 4] },
       { text: "No replicas are made.", groups: [] },
+      { text: "node 3 is leaving", groups: [5], node: 3 },
     ],
     lastStep: step,
   };
   for (const each of [status, { ...status, planAgeMs: null, lastStep: null }])
     assert.deepEqual(placementStatusCodec.decode(placementStatusCodec.encode(each)), each);
-  assert.equal(explainedGroupCodec.decode(explainedGroupCodec.encode(7)), 7);
+  const answerTo = (content) =>
+    placementStatusCodec.decode(encodePlacementStatus(status, placementRequestCodec.decode(content)));
+  assert.deepEqual(answerTo(placementRequestCodec.encode({ group: 7, namesNodes: true })), status);
+  assert.deepEqual(answerTo(encodeTuple(7)).notes.at(-1), { text: "node 3 is leaving", groups: [5] }, "as 0.9.0 asks");
 });
 
 test("messages that no node can have sent are refused", () => {
@@ -78,5 +83,5 @@ test("messages that no node can have sent are refused", () => {
   assert.throws(() => stepCodec.decode(encodeTuple(membersThatAreNone)), /expected the members of a group/u);
   assert.throws(() => nodeReportCodec.decode(encodeTuple([1, 2, 3])), TypeError);
   assert.throws(() => placementStatusCodec.decode(new Uint8Array(0)), TypeError);
-  assert.throws(() => explainedGroupCodec.decode(encodeTuple(-1)), TypeError);
+  assert.throws(() => placementRequestCodec.decode(encodeTuple(-1)), TypeError);
 });

@@ -2,13 +2,16 @@ import {
   type Clock,
   type Code,
   decodeCbor,
+  type Detail,
   forwardAbort,
   isOutage,
   isUnavailable,
   Knob,
   nextBackoffMs,
+  type Outcome,
   QuorateError,
   reasonOf,
+  type RefusalFields,
 } from "@quorate/base";
 import { choosePauseMs, limitWait, pause } from "@quorate/client";
 import { type CallOptions, refusedError } from "@quorate/machine";
@@ -210,6 +213,7 @@ export class ActorCaller {
       if (reply.activation !== undefined) call.unreachable.add(url);
       if (reply.activation === "failed") call.failures.set(url, reply);
       const haveAllFailed = reply.activation === "failed" && workers.urls.every((each) => call.failures.has(each));
+      if (reply.kind === "failed" && reply.refusal !== undefined) throw refusedCallError(call, reply.refusal);
       if (reply.kind === "failed" || haveAllFailed) throw callError(call, reply.code, reply.reason);
       call.obstacle = reply;
     }
@@ -312,12 +316,22 @@ function noteObstacle(call: Call, error: unknown, mayWait: boolean): void {
   call.obstacle = { code, reason: reasonOf(error) };
 }
 
+function describeCall({ definition, key, isInDoubt }: Call): { subject: string; outcome: Outcome; detail: Detail } {
+  return {
+    subject: `The call to ${nameActor(definition.name, key)}`,
+    outcome: isInDoubt ? "unknown" : "not-applied",
+    detail: { actor: definition.name, key },
+  };
+}
+
+function refusedCallError(call: Call, refusal: RefusalFields): QuorateError {
+  const { subject, outcome, detail } = describeCall(call);
+  return refusedError(refusal, subject, { outcome, detail });
+}
+
 function callError(call: Call, code: Code, reason: string, cause?: unknown): QuorateError {
-  const { definition, key } = call;
-  const outcome = call.isInDoubt ? "unknown" : "not-applied";
-  const subject = `The call to ${nameActor(definition.name, key)}`;
+  const { subject, outcome, detail } = describeCall(call);
   // The detail of the cause tells a refused client from a missing right.
-  const detail = { ...(cause instanceof QuorateError ? cause.detail : {}), actor: definition.name, key };
-  if (code === "REFUSED") return refusedError(reason, subject, { outcome, detail });
-  return new QuorateError(code, `${subject} failed: ${reason}`, { outcome, detail, cause });
+  const fullDetail = { ...(cause instanceof QuorateError ? cause.detail : {}), ...detail };
+  return new QuorateError(code, `${subject} failed: ${reason}`, { outcome, detail: fullDetail, cause });
 }

@@ -4,11 +4,18 @@ import {
   checkBoolean,
   type Code,
   type Codec,
+  decodeCbor,
+  encodeCbor,
+  expectTuple,
   isCode,
   expectBytes,
   expectInt,
   expectObject,
   expectText,
+  joinRefusal,
+  refusalFields,
+  type RefusalFields,
+  splitRefusal,
 } from "@quorate/base";
 import { KEY_RULE } from "./definition.ts";
 import { NAME_LENGTH_MAX, PASS_LENGTH_MAX, URL_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
@@ -50,6 +57,8 @@ export interface Refusal {
   readonly kind: "retry" | "failed";
   readonly code: Code;
   readonly reason: string;
+  /** What the actor has passed to `refuse`. */
+  readonly refusal?: RefusalFields;
   readonly mayBeSaved: boolean;
   /**
    * The worker has `failed` to activate the actor for this call, or has `deferred` the attempt after an earlier failure
@@ -81,7 +90,30 @@ export const requestCodec: Codec<CallRequest> = cbor((value) => {
   };
 });
 
-export const replyCodec: Codec<CallReply> = cbor((value) => {
+export const replyCodec: Codec<CallReply> = { encode: encodeReply, decode: (bytes) => checkReply(decodeCbor(bytes)) };
+
+/** Callers of 0.9.0 ignore `refusal`, and find the code and data at the end of `reason`. */
+function encodeReply(reply: CallReply): Uint8Array {
+  if (reply.kind !== "failed" || reply.refusal === undefined) return encodeCbor(reply);
+  const { refusal } = reply;
+  return encodeCbor({ ...reply, reason: joinRefusal(refusal), refusal: [refusal.reason, refusal.codeAndData] });
+}
+
+/** Workers of 0.9.0 send a refusal only as text. */
+function checkReasons({
+  code,
+  reason,
+  refusal,
+}: Readonly<Record<string, unknown>>): Pick<Refusal, "reason" | "refusal"> {
+  const text = expectText(reason, VALUE_BYTES_MAX);
+  if (code !== "REFUSED") return { reason: text };
+  const pair = refusal === undefined ? null : expectTuple(refusal, 2);
+  const fields =
+    pair === null ? splitRefusal(text) : refusalFields(expectText(pair[0], VALUE_BYTES_MAX), expectBytes(pair[1]));
+  return { reason: fields.reason, refusal: fields };
+}
+
+function checkReply(value: unknown): CallReply {
   const fields = expectObject(value);
   const { kind, activation } = fields;
   switch (kind) {
@@ -97,7 +129,7 @@ export const replyCodec: Codec<CallReply> = cbor((value) => {
         kind,
         // A newer worker may have more codes.
         code: isCode(fields.code) ? fields.code : "ACTOR_FAILED",
-        reason: expectText(fields.reason, VALUE_BYTES_MAX),
+        ...checkReasons(fields),
         mayBeSaved: checkBoolean(fields.mayBeSaved),
         ...(activation === "failed" || activation === "deferred" ? { activation } : {}),
         ...(fields.needsPass === true ? { needsPass: true } : {}),
@@ -105,4 +137,4 @@ export const replyCodec: Codec<CallReply> = cbor((value) => {
     default:
       throw new TypeError("expected a reply of a worker");
   }
-});
+}

@@ -1,5 +1,6 @@
 import { brandClass } from "./copies.ts";
-import { type Reason, REASONS } from "./reasons.ts";
+import { type InnerReason, type Reason, REASON_CODES } from "./reasons.ts";
+import type { Refusal, RefusalFields } from "./refusal-fields.ts";
 import { hideCredentials } from "./text/hide-credentials.ts";
 
 /**
@@ -158,16 +159,18 @@ export function nameRequest({ session, number, group }: RequestId): string {
 /** Numbers and names from the error message, for programs to read. */
 export type Detail = Readonly<Record<string, string | number>>;
 
-/** What was passed to `refuse` besides the reason. */
-export interface Refusal {
-  /** For the caller's program: 1 to 64 letters, digits and `_.-`. */
-  readonly code: string;
-  /** Any value that `encodeCbor` supports, with up to 400 encoded bytes. */
-  readonly data?: unknown;
+/** A hidden key of a `Detail`, so that an error which is reworded with the same `detail` keeps its refusal. */
+const REFUSAL: unique symbol = /* @__PURE__ */ Symbol.for("quorate.refusal-fields");
+
+/** Returns the `detail` of a `REFUSED` error. The error gets its `refused` from there. */
+export function detailWithRefusal(detail: Detail, refusal: RefusalFields): Detail {
+  return Object.defineProperty({ ...detail, reason: refusal.reason }, REFUSAL, { value: refusal });
 }
 
-/** A hidden key of a `Detail`, so that an error which is reworded with the same `detail` keeps its refusal. */
-export const REFUSAL_OF_DETAIL: unique symbol = /* @__PURE__ */ Symbol.for("quorate.refusal-of-detail");
+/** Returns null unless a machine or an actor has refused the request. */
+export function refusalOf({ detail }: { readonly detail: Detail }): RefusalFields | null {
+  return (detail as { readonly [REFUSAL]?: RefusalFields } | null)?.[REFUSAL] ?? null;
+}
 
 /** Ends the message of a request whose outcome is unknown. */
 export const SETTLE_HINT = "Whether it was applied is not known yet: settle() asks the log.";
@@ -184,6 +187,11 @@ export interface QuorateErrorOptions {
   readonly cause?: unknown;
   /** By default, that of `cause`. It is dropped if it belongs to another code. */
   readonly reason?: Reason | null | undefined;
+  /**
+   * By default, that of `cause`.
+   * @hidden
+   */
+  readonly innerReason?: InnerReason | null | undefined;
 }
 
 type NamedArguments = [message: string, options: QuorateErrorOptions];
@@ -222,6 +230,8 @@ export class QuorateError extends Error {
   readonly detail: Detail;
   /** With `REFUSED`: the code and data that were passed to `refuse`, if any. */
   declare readonly refused?: Refusal;
+  /** @hidden */
+  declare readonly innerReason?: InnerReason;
 
   constructor(code: Code, message: string, options: QuorateErrorOptions);
   /** Takes the fields of `QuorateErrorOptions` by position. */
@@ -237,19 +247,22 @@ export class QuorateError extends Error {
   constructor(code: Code, ...given: NamedArguments | PositionalArguments) {
     const [message, options] = nameArguments(given);
     const { outcome, detail = {}, request = null, cause } = options;
-    const { reason = cause instanceof QuorateError ? cause.reason : null } = options;
+    const inherited = cause instanceof QuorateError ? cause : null;
+    const { reason = inherited?.reason ?? null, innerReason = inherited?.innerReason ?? null } = options;
     // A message may quote the error of an auxiliary request, whose doubt does not concern this outcome.
     const text = outcome === "unknown" ? `${message}` : `${message}`.replaceAll(` ${SETTLE_HINT}`, "");
     // A refusal has the application's own words, which may be meant for its users and must stay exact.
     super(code === "REFUSED" ? text : hideCredentials(text), { cause });
     this.name = "QuorateError";
     this.code = code;
-    this.reason = reason !== null && REASONS[reason]?.code === code ? reason : null;
+    this.reason = reason !== null && REASON_CODES[reason] === code ? reason : null;
     this.outcome = outcome;
     this.request = request;
     this.detail = detail;
-    const refusal = (detail as { readonly [REFUSAL_OF_DETAIL]?: Refusal } | null)?.[REFUSAL_OF_DETAIL];
-    if (refusal !== undefined) this.refused = refusal;
+    const refused = refusalOf(this)?.refused ?? null;
+    if (refused !== null) this.refused = refused;
+    // It is not enumerable, so that users do not find it in a printed error.
+    if (innerReason !== null) Object.defineProperty(this, "innerReason", { value: innerReason });
   }
 
   static {
@@ -263,7 +276,7 @@ export function errorWithReason(
   message: string,
   { detail, cause }: Pick<QuorateErrorOptions, "detail" | "cause"> = {},
 ): QuorateError {
-  return new QuorateError(REASONS[reason].code, message, { outcome: "not-applied", detail, cause, reason });
+  return new QuorateError(REASON_CODES[reason], message, { outcome: "not-applied", detail, cause, reason });
 }
 
 /** What an error code means, and what to do about it: one line each. */

@@ -27,6 +27,7 @@ export type {
   RepairPlan,
   RepairReport,
 } from "./range-state.ts";
+export { encodeSplitReason, splitReasonOf } from "./split-reasons.ts";
 export { type FailoverProof, findInvitedNodes, isTimelineRedundant, KEPT_TIMELINES_MAX } from "./rejoin.ts";
 export { NOT_STARTED, restoredCatalog } from "./restored-catalog.ts";
 export { explainMissingSites, isSiteName, nodesBySite, REPLICA_COUNTS, SITE_NAME_RULE } from "./sites.ts";

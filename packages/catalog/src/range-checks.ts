@@ -1,4 +1,5 @@
-import { type Check, checkBoolean, checkInt, checkList, checkNullable, checkText, SPLIT_WORDS } from "@quorate/base";
+import { STORED_SPLIT_REASONS } from "./split-reasons.ts";
+import { type Check, checkBoolean, checkInt, checkList, checkNullable, checkText } from "@quorate/base";
 import { MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, RANGES_MAX, type Span } from "@quorate/ranges";
 
@@ -53,7 +54,7 @@ const checkPlainOrder = checkObject({
 /** Drops an unknown reason, as version 2 drops any: a refusal would differ between replicas. */
 function checkOrder(value: unknown): object {
   const order = checkPlainOrder(value);
-  const reason = Object.keys(SPLIT_WORDS).find((known) => known === (value as { reason?: unknown }).reason);
+  const reason = STORED_SPLIT_REASONS.find((known) => known === (value as { reason?: unknown }).reason);
   return reason === undefined ? order : { ...order, reason };
 }
 

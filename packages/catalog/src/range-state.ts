@@ -1,5 +1,5 @@
-import type { SplitReason } from "@quorate/base";
 import type { RangeHint, Span } from "@quorate/ranges";
+import type { StoredSplitReason } from "./split-reasons.ts";
 
 /** Routing keys of one machine. */
 export interface MachineRange extends Span {
@@ -22,7 +22,7 @@ export interface MoveOrder {
   /** The reason, for people. */
   readonly why: string;
   /** The reason of a split, for the mover. It is stored from version 3 on. */
-  readonly reason?: SplitReason;
+  readonly reason?: StoredSplitReason;
 }
 
 export interface RangeMove extends MoveOrder {

@@ -1,4 +1,4 @@
-import { errorWithReason, nameNodes, QuorateError, REASONS } from "@quorate/base";
+import { errorWithReason, nameNodes, QuorateError } from "@quorate/base";
 import type { MemberChange } from "@quorate/client";
 import type { Done, Replica } from "@quorate/log";
 import type { PeerStatus } from "@quorate/net";
@@ -61,7 +61,7 @@ export function findRemovalRefusal(
   { node, force }: Pick<MemberChange, "node" | "force">,
 ): QuorateError | null {
   if ([...voters, ...nonVoters].every((member) => member.node !== node))
-    return errorWithReason("not-a-member", `node ${node} ${REASONS["not-a-member"].words}`);
+    return errorWithReason("not-a-member", `node ${node} is not a member`);
   const otherVoters = voters.filter((voter) => voter.node !== node);
   const noQuorumReason = force ? "" : whyNoQuorum(self, otherVoters, peers);
   return noQuorumReason === "" ? null : refusal("BAD_OPTION", noQuorumReason);

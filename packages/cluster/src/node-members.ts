@@ -12,7 +12,7 @@
  * - Changes run one at a time, and step 3 fails if the members differ from those that step 1 has seen.
  * - A new leader forgets a removal that waits, like any unfinished change.
  */
-import { errorWithReason, hasCode, nameNodes, QuorateError, REASONS } from "@quorate/base";
+import { errorWithReason, hasCode, nameNodes, QuorateError } from "@quorate/base";
 import { type CatalogNode, catalogMachine, type CatalogState, isSameDisk } from "@quorate/catalog";
 import type { MemberChange, StatusFields } from "@quorate/client";
 import type { Done } from "@quorate/log";
@@ -114,7 +114,7 @@ export class NodeMembers implements NodePart {
     if (entry?.state === "up") await this.#changeState(entry, "drained");
     try {
       if (mainReplica()?.state().membership.slot !== membership?.slot)
-        throw errorWithReason("leader-busy", REASONS["leader-busy"].words);
+        throw errorWithReason("leader-busy", "a membership change is already in progress");
       await this.#changeMainGroup(change);
     } catch (error) {
       if (entry?.state === "up") await this.#changeState(entry, "up");

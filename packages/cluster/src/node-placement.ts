@@ -5,13 +5,13 @@ import type { Host } from "@quorate/log";
 import type { SupportedMachine } from "@quorate/machine";
 import {
   briefReportRequestCodec,
-  explainedGroupCodec,
+  encodePlacementStatus,
   findMissingMachine,
   forwardedRequestCodec,
   nodeReportCodec,
   NodeReporter,
   PlacementController,
-  placementStatusCodec,
+  placementRequestCodec,
   readStandbyReports,
   readView,
   REPLICAS,
@@ -168,11 +168,10 @@ export class NodePlacement implements NodePart {
       return nodeReportCodec.encode(toBriefReport(report, decodeContent(briefReportRequestCodec, content)));
     },
     [TOPICS.step]: (content) => this.#startStep(decodeContent(stepCodec, content)),
-    [TOPICS.placement]: (content) =>
-      placementStatusCodec.encode({
-        ...this.#controller.status(decodeContent(explainedGroupCodec, content)),
-        problem: this.#duty.problem,
-      }),
+    [TOPICS.placement]: (content) => {
+      const request = decodeContent(placementRequestCodec, content);
+      return encodePlacementStatus({ ...this.#controller.status(request.group), problem: this.#duty.problem }, request);
+    },
     [TOPICS.roundTrips]: async (content) =>
       roundTripCodecs.answer.encode(await this.#roundTrips.measure(decodeContent(roundTripCodecs.request, content))),
     [TOPICS.echo]: () => new Uint8Array(0),

@@ -1,5 +1,6 @@
 /** For the other packages of the workspace: users cannot import this file. ../README.md has a map of the package. */
 export { type Election, election, type Leadership } from "./client/election.ts";
+export { LOSS_WORDS } from "./client/errors.ts";
 export { Fence, type FenceOptions } from "./client/fence.ts";
 export { HeldLock, type HeldLockState } from "./client/held-lock.ts";
 export { DELAY_MS_DEFAULT, lock, type LockClientOptions } from "./client/lock.ts";

@@ -105,11 +105,10 @@ export {
   findRefusal,
   findUnreadiness,
   notReady,
-  reasonInMessage,
   repeatRefusal,
   OUTDATED,
 } from "./contract/refuse.ts";
-export { refusalTextOf, refusalTextOfError, refusedError, splitRefusal } from "./contract/refusal-text.ts";
+export { refusalTextOf, refusedError, refusedQueryError } from "./contract/refusal-text.ts";
 export type { LocalReducer } from "./reducer/local-reducer.ts";
 export { machinesOf } from "./compose/compose.ts";
 export { assertStateInvariants } from "./compose/assert-invariants.ts";

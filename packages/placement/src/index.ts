@@ -33,7 +33,13 @@ export { forwardedRequestCodec } from "./messages/forwarded-request.ts";
 export { healthReportCodec } from "./messages/node-health.ts";
 export { nodeReportCodec } from "./messages/node-report.ts";
 export { roundTripCodecs } from "./messages/round-trips.ts";
-export { type StepStatus, explainedGroupCodec, type PlacementStatus, placementStatusCodec } from "./messages/status.ts";
+export {
+  type StepStatus,
+  encodePlacementStatus,
+  placementRequestCodec,
+  type PlacementStatus,
+  placementStatusCodec,
+} from "./messages/status.ts";
 export { stepCodec } from "./messages/step.ts";
 export { findGroupsLackingVoters } from "./node/missing-copies.ts";
 export { startStep } from "./node/start-step.ts";

@@ -4,17 +4,22 @@ const GROUPS_SHOWN_MAX = 5;
 
 /** Collects notes. Notes with the same text become one note about all their groups. */
 export class Notes {
-  readonly #groups = new Map<string, number[]>();
+  readonly #notes = new Map<string, Note & { readonly groups: number[] }>();
 
-  /** @param group - default: the note is about the whole cluster. */
-  add(text: string, group?: number): void {
-    const groups = this.#groups.get(text) ?? [];
-    if (group !== undefined) groups.push(group);
-    this.#groups.set(text, groups);
+  /**
+   * @param group - default: the note is about the whole cluster.
+   * @param node - see `Note.node`. The text must name it.
+   */
+  add(text: string, group?: number, node?: number): void {
+    const note = this.#notes.getOrInsert(text, { text, groups: [], ...(node !== undefined && { node }) });
+    if (group !== undefined) note.groups.push(group);
   }
 
   list(): readonly Note[] {
-    return [...this.#groups].map(([text, groups]) => ({ text, groups: groups.sort((one, other) => one - other) }));
+    return [...this.#notes.values()].map((note) => ({
+      ...note,
+      groups: note.groups.toSorted((one, other) => one - other),
+    }));
   }
 }
 

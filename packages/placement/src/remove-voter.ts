@@ -8,12 +8,19 @@ import { findSuccessor } from "./successor.ts";
  * first hands over. If no majority of the other voters has caught up, only adds a note.
  *
  * @param why - why the voter loses its vote, as the beginning of a sentence for people.
+ * @param namedNode - the node that `why` names, if any.
  */
-export function removeVoter(draft: PlanDraft, group: GroupState, voter: MemberState, why: string): void {
+export function removeVoter(
+  draft: PlanDraft,
+  group: GroupState,
+  voter: MemberState,
+  why: string,
+  namedNode?: number,
+): void {
   const { node } = voter.member;
   const rest = group.voters.filter((other) => other !== voter);
   if (rest.filter(({ hasCaughtUp }) => hasCaughtUp).length * 2 <= rest.length)
-    return draft.notes.add(`${why}, and too few of its other voters answer to remove one`, group.group);
+    return draft.notes.add(`${why}, and too few of its other voters answer to remove one`, group.group, namedNode);
   const successor = node === group.leader ? findSuccessor(draft, group) : null;
   if (successor !== null)
     return draft.handOver(group, successor, `${why}: node ${successor} leads before node ${node} loses its vote`);

@@ -24,13 +24,18 @@ export function replaceVoters(
 }
 
 function replaceVoter(draft: PlanDraft, group: GroupState, voter: MemberState, words: string): void {
+  const { node } = voter.member;
   const best = findTarget(draft, group, voter);
   const awaited = best === null ? null : findAwaitedNode(draft, group, voter, best.node);
   const target = best !== null && awaited === null ? best : findNewDisk(draft, group, voter);
-  if (target === null && canShrink(draft, group, voter)) removeVoter(draft, group, voter, words);
+  if (target === null && canShrink(draft, group, voter)) removeVoter(draft, group, voter, words, node);
   else if (target === null && awaited !== null)
-    draft.notes.add(`${words}, and the group waits for node ${awaited.node}, which is in a better zone`, group.group);
-  else if (target === null) draft.notes.add(`${words}, and no other node can take its replica`, group.group);
+    draft.notes.add(
+      `${words}, and the group waits for node ${awaited.node}, which is in a better zone`,
+      group.group,
+      node,
+    );
+  else if (target === null) draft.notes.add(`${words}, and no other node can take its replica`, group.group, node);
   else draft.copyTo(group, target, voter, `${words}: node ${target.node} gets a replica`);
 }
 

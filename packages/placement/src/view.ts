@@ -138,6 +138,8 @@ export interface Note {
    * The numbers of the groups, in ascending order; empty if the note is about the whole cluster.
    */
   readonly groups: readonly number[];
+  /** The node that cannot give up its replicas or its leadership in these groups, if the note is about one. */
+  readonly node?: number;
 }
 
 /** The result of `plan`. */

@@ -1,5 +1,5 @@
 /** Sends the command for a machine with its idempotency key (rule 70). */
-import { encodeTuple, hasInnerReason, QuorateError } from "@quorate/base";
+import { encodeTuple, QuorateError } from "@quorate/base";
 import { checksumOf } from "@quorate/machine";
 import { storedKeyOf, USABLE_KEY } from "./app/idempotency-key.ts";
 
@@ -23,7 +23,7 @@ export function encodeWithKey(
 
 /** A log that takes no keys yet finds no version in the address. */
 export function explainOldLog(error: unknown, machine: string): never {
-  if (!(error instanceof QuorateError) || error.code !== "NOT_ACTIVE" || !hasInnerReason(error.message, "no-version"))
+  if (!(error instanceof QuorateError) || error.code !== "NOT_ACTIVE" || error.innerReason !== "no-version")
     throw error;
   const message =
     `A call to machine "${machine}" with an idempotencyKey needs a version of the log that is not in force yet. ` +

@@ -35,9 +35,7 @@ async function commitOverGroups(
     .otherwise(keyspace, ...(when.length === 0 ? [] : otherwise).map((command) => ({ command })))
     .commit(options)
     .catch((error: unknown) => {
-      throw error instanceof QuorateError && error.code === "REFUSED"
-        ? refusalError(`${error.detail["reason"]}`)
-        : error;
+      throw error instanceof QuorateError && error.code === "REFUSED" ? refusalError(error) : error;
     });
   return { succeeded: result.succeeded, results: result.results as readonly OperationResult[] };
 }

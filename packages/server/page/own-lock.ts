@@ -1,4 +1,5 @@
-import { QuorateError, REASONS } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
+import { LOSS_WORDS } from "@quorate/lock";
 import type { HeldLock, Quorate } from "@quorate/sdk/browser";
 import { Control, explain, say } from "./control.ts";
 import { byId } from "./dom.ts";
@@ -87,5 +88,5 @@ function describeHold(name: string, { state, token }: HeldLock): string {
 function explainLoss({ revoked, signal }: HeldLock): string {
   const reason = signal.reason instanceof QuorateError ? signal.reason.reason : null;
   if (revoked || reason === "lock-revoked") return FORCED;
-  return reason === null ? explain(signal.reason) : REASONS[reason].words;
+  return (reason === null ? undefined : LOSS_WORDS[reason]) ?? explain(signal.reason);
 }

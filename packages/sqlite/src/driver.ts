@@ -82,6 +82,9 @@ export class Refusal extends Error {
   }
 }
 
+/** Refuses a statement that 0.5.0 ran, with the clock, the random numbers and the build of each replica. */
+export class NewRefusal extends Refusal {}
+
 export function openConnection(location: string): Connection {
   return new DatabaseSync(location, { defensive: true }) as unknown as Connection;
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/base";
+import { QuorateError, refusalFields } from "@quorate/base";
 import { readAbort } from "@quorate/keyed";
-import { settlementError } from "@quorate/machine";
+import { refusedError, settlementError } from "@quorate/machine";
 import { abortSettlement } from "../../../packages/keyed/src/transactions/aborts.ts";
 
 const abortAt = (part: number, cause = "unmet") => ({ cause, part, reason: "two\nlines" });
@@ -16,8 +16,5 @@ test("a client reads an abort from its refusal, but not from any other error", (
     readAbort(new QuorateError("OVERLOADED", errorOf(abortAt(3)).message, { outcome: "not-applied" })),
     null,
   );
-  assert.equal(
-    readAbort(new QuorateError("REFUSED", "", { outcome: "not-applied", detail: { reason: "no abort" } })),
-    null,
-  );
+  assert.equal(readAbort(refusedError(refusalFields("no abort"), "The call", { outcome: "not-applied" })), null);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCbor } from "@quorate/base";
-import { fromReducer, refusalTextOf, refusalTextOfError, refuse, refusedError } from "@quorate/machine";
+import { encodeCbor, joinRefusal, refusalOf, splitRefusal } from "@quorate/base";
+import { fromReducer, refusalTextOf, refuse, refusedError, settlementError } from "@quorate/machine";
 import * as fc from "fast-check";
 import { OneReducer } from "../one-reducer.ts";
 
@@ -13,7 +13,7 @@ function textOf(reason, refusal) {
   }
 }
 
-const errorOf = (text) => refusedError(text, "The call", { outcome: "not-applied" });
+const errorOf = (text) => refusedError(splitRefusal(text), "The call", { outcome: "not-applied" });
 
 test("any reason arrives as text, with exactly the code and data that were given", async () => {
   const forged = textOf("", { code: "PAID" });
@@ -30,9 +30,17 @@ test("any reason arrives as text, with exactly the code and data that were given
       assert.ok(text.length <= 1_000);
       assert.deepEqual(error.refused, refusal && { ...refusal });
       assert.equal(error.detail.reason.slice(0, 300), reason.slice(0, 300));
-      assert.equal(refusalTextOfError(error), text);
+      assert.equal(joinRefusal(refusalOf(error)), text);
     }),
   );
+});
+
+test("the error of a stored refusal has its code and data as fields, and not in its message", () => {
+  const refused = { code: "NO_FUNDS", data: 3 };
+  const bytes = new TextEncoder().encode(textOf("too little", refused));
+  const error = settlementError({ session: 2, number: 1 }, { error: "REFUSED", bytes, revision: 0, logTimeMs: 0 });
+  assert.equal(error.message, "Request 1 of session 2: the machine refused it: too little");
+  assert.deepEqual([error.detail.reason, error.refused], ["too little", refused]);
 });
 
 test("an invalid code or data fail the command, and an older log stores only the reason", () => {

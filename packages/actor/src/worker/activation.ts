@@ -1,6 +1,6 @@
-import { decodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/base";
+import { decodeCbor, QuorateError, reasonOf, sameBytes, splitRefusal } from "@quorate/base";
 import { limitWait } from "@quorate/client";
-import { refusalTextOf } from "@quorate/machine";
+import { refusalTextOf, refusedError } from "@quorate/machine";
 import { type ActorContext, type AnyActor, encodeValue, nameActor } from "../definition.ts";
 import { findResult } from "../machine/results.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
@@ -148,7 +148,7 @@ export class Activation {
         return await run({ key: this.#key, token: ownership.token, signal: stop.signal });
       } catch (cause) {
         const refusal = name === "handle" ? this.#describeRefusal(cause) : null;
-        if (refusal !== null) throw new QuorateError("REFUSED", refusal, { outcome: "not-applied" });
+        if (refusal !== null) throw refusedError(splitRefusal(refusal), "The message", { outcome: "not-applied" });
         const error = this.#failure(name, `threw: ${reasonOf(cause)}`, cause);
         throw stop.signal.aborted ? error : this.#report(error);
       }

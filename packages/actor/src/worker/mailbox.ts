@@ -1,4 +1,4 @@
-import { type Code, hasCode, QuorateError, reasonOf } from "@quorate/base";
+import { type Code, hasCode, QuorateError, reasonOf, refusalOf } from "@quorate/base";
 import { type AnyActor, nameActor } from "../definition.ts";
 import type { Owned } from "../machine/command.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
@@ -213,7 +213,7 @@ function errorReply(error: unknown, mayHaveSent: boolean): CallReply {
   const { code, outcome } =
     error instanceof QuorateError ? error : ({ code: "ASSERTION", outcome: "unknown" } as const);
   const mayBeSaved = mayHaveSent && outcome !== "not-applied";
-  // The text of a refusal must stay whole, because it ends with the code and data.
-  const reason = code === "REFUSED" ? (error as QuorateError).message : reasonOf(error);
-  return { kind: mayTryAgain(error) ? "retry" : "failed", code, reason, mayBeSaved };
+  const refusal = error instanceof QuorateError ? refusalOf(error) : null;
+  if (refusal !== null) return { kind: "failed", code, reason: refusal.reason, refusal, mayBeSaved };
+  return { kind: mayTryAgain(error) ? "retry" : "failed", code, reason: reasonOf(error), mayBeSaved };
 }

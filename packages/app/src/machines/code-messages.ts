@@ -8,7 +8,6 @@ import {
   laterField,
   messageCodec,
   objectField,
-  REASONS,
   tupleCodec,
   unionField,
   type VersionedField,
@@ -23,7 +22,7 @@ export const CODE_BYTES_MAX: number = 1 << 20;
 export const RUNNER_MARK = "//# needs a runner\n";
 
 /** In the error of the query `load`. */
-export const DOES_NOT_LOAD: string = REASONS["code-does-not-load"].words;
+export const DOES_NOT_LOAD = "the code does not load";
 
 /** An application as it was deployed. Before the first deploy, the id is 0 and the texts are empty. */
 export interface Deploy {

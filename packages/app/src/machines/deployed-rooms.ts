@@ -1,5 +1,5 @@
 /** What deployed rooms do alike under all versions of the log: they follow the deploy, and answer reads. */
-import { encodeCbor, Knob, REASONS } from "@quorate/base";
+import { encodeCbor, Knob, STORED_WORDS } from "@quorate/base";
 import type { DeployedCode } from "@quorate/keyed";
 import {
   CallRoom,
@@ -41,7 +41,7 @@ export function deployedCode(log: AppLog): DeployedCode<Stored> {
   return {
     id: () => codeOf(log).id,
     require(id) {
-      if (codeOf(log).id < id) notReady(REASONS["deploy-behind"].words);
+      if (codeOf(log).id < id) notReady(STORED_WORDS["deploy-behind"]);
     },
     noteTimer: (dateMs) => findCode(log)?.node?.onTimer(log.group!, dateMs),
     sideRowsOf,

@@ -7,8 +7,8 @@ import {
   isObject,
   isSealed,
   reasonOf,
-  REASONS,
   SizeExceeded,
+  STORED_WORDS,
   weightOf,
 } from "@quorate/base";
 import {
@@ -95,7 +95,7 @@ export class RoomCalls {
   ): { readonly next: StampedRoom | null | undefined; readonly record: Uint8Array } {
     const base = baseOf(room);
     try {
-      if (sentBy > limits.deploy) notReady(REASONS["deploy-behind"].words);
+      if (sentBy > limits.deploy) notReady(STORED_WORDS["deploy-behind"]);
       const [next, result, effects] = this.#run(key, room, method, input, limits);
       const value = withPrototypes(result, (each) => encodeCbor(each, limits.resultBytesMax));
       const { change, growth } = describeChange(next === room ? room : this.#asGiven(room), next);
@@ -260,7 +260,7 @@ class Host implements RoomHost {
 }
 
 export function requireDate(dateMs: number | null): number {
-  return dateMs ?? notReady(`${REASONS["date-unknown"].words}: the clocks of a majority of the nodes must agree`);
+  return dateMs ?? notReady(`${STORED_WORDS["date-unknown"]}: the clocks of a majority of the nodes must agree`);
 }
 
 export function endingOf(error: unknown): readonly [ending: Ending, reason: string] {

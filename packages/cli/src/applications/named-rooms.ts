@@ -1,6 +1,6 @@
 /** Lets the commands for rooms take the name of a deployed room in place of a machine. */
 import { APP_MACHINE, type AppAnswer, EMPTY_MANIFEST, type Manifest, nameRoom } from "@quorate/app";
-import { QuorateError } from "@quorate/base";
+import { QuorateError, splitRefusal } from "@quorate/base";
 import { aboutOf, queryCode } from "@quorate/cluster";
 import { type CallOptions, refusedError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
@@ -50,7 +50,9 @@ export async function findRooms(quorate: Quorate, name: string, options: CallOpt
     async ask(id, query) {
       const answer = (await rooms.at(`${name}/${id}`).read(parseCall(query), options)) as AppAnswer;
       if ("value" in answer) return answer.value;
-      throw refusedError(answer.refusal, `The query of ${nameRoom(`${name}/${id}`)}`, { outcome: "not-applied" });
+      throw refusedError(splitRefusal(answer.refusal), `The query of ${nameRoom(`${name}/${id}`)}`, {
+        outcome: "not-applied",
+      });
     },
   };
 }

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 
-import { nameNodes, showDuration } from "@quorate/base";
+import { nameNodes, QuorateError, showDuration } from "@quorate/base";
 import {
   type AskNode,
+  placementRequestCodec,
   type StepStatus,
-  explainedGroupCodec,
   type GroupState,
   type PlacementStatus,
   placementStatusCodec,
@@ -68,11 +68,24 @@ export async function readPlacementStatus(
 }
 
 async function askOne(ask: AskNode, node: number, group: number): Promise<PlacementStatus | null> {
+  const askFor = async (namesNodes: boolean): Promise<PlacementStatus> =>
+    placementStatusCodec.decode(await ask(node, TOPICS.placement, placementRequestCodec.encode({ group, namesNodes })));
   try {
-    return placementStatusCodec.decode(await ask(node, TOPICS.placement, explainedGroupCodec.encode(group)));
-  } catch {
-    return null;
+    return await askFor(true);
+  } catch (error) {
+    // A node of 0.9.0 refuses this form of the request.
+    if (!(error instanceof QuorateError) || error.code !== "BAD_COMMAND") return null;
+    return askFor(false).then(withNodesFromWords, () => null);
   }
+}
+
+/** The notes of 0.9.0 name their node only in words. */
+function withNodesFromWords(status: PlacementStatus): PlacementStatus {
+  const notes = status.notes.map((note) => {
+    const node = /\bnode (\d+)/u.exec(note.text)?.[1];
+    return node === undefined || note.groups.length === 0 ? note : { ...note, node: Number(node) };
+  });
+  return { ...status, notes };
 }
 
 /** Returns the lines that `quorate placement status` prints. */

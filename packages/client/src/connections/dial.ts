@@ -1,4 +1,4 @@
-import { type Outcome, type Reason } from "@quorate/base";
+import type { InnerReason, Outcome, Reason, RefusalFields } from "@quorate/base";
 import type { ReadLevel } from "@quorate/machine";
 
 /** A connection to one replica. It sends and receives messages, which are called frames. */
@@ -226,6 +226,13 @@ export interface ErrorFrame {
   readonly message: string;
   /** The node that the sender believes to be the leader. 0 means unknown. */
   readonly leader: number;
+  /** @hidden */
+  readonly innerReason?: InnerReason;
+  /**
+   * What the machine has passed to `refuse`.
+   * @hidden
+   */
+  readonly refusal?: RefusalFields;
 }
 
 /** One event of a watch. */

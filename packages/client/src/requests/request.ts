@@ -16,7 +16,7 @@
  *   (rule 24).
  * - The lifetime of a session counts from the first copy of its command, never from a retry (rule 25).
  */
-import { describeRequest, type LeaseTime, type QuorateError, type RequestId } from "@quorate/base";
+import { describeRequest, type InnerReason, type LeaseTime, type QuorateError, type RequestId } from "@quorate/base";
 import {
   isIdempotentAddress,
   machineNameOf,
@@ -133,6 +133,8 @@ export class Request implements ResponseHandler {
   link: Link | null = null;
   /** The refusal of the last copy, used in the final error; null if it was not refused. */
   refusal: ErrorFrame | null = null;
+  /** That of the last refusal. It outlasts `refusal`, because a request often times out while a further copy is out. */
+  innerReason: InnerReason | undefined;
   /** Whether a stale read has been sent to a near replica (see `NearestReplica`), and still waits for that. */
   shortcut: "untried" | "taken" | "failed" = "untried";
   isUrgent = false;
@@ -222,6 +224,7 @@ export class Request implements ResponseHandler {
     } else if (frame.kind === "error") {
       if (frame.outcome === "unknown" && !frame.settled) this.isOutcomeUnknown = true;
       this.refusal = frame;
+      this.innerReason = frame.innerReason;
       this.#owner.refused(this, link, frame);
     } else {
       this.isOutcomeUnknown = true;

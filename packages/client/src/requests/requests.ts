@@ -269,7 +269,11 @@ export class Requests implements RequestOwner {
       const { code, words, detail } = this.#report();
       this.#finish(
         request,
-        requestError(request, code ?? "NO_REPLICA", "not-applied", "was not sent", words, detail),
+        requestError(request, code ?? "NO_REPLICA", "was not sent", {
+          outcome: "not-applied",
+          explanation: words,
+          detail,
+        }),
         null,
       );
     }
@@ -348,7 +352,11 @@ export class Requests implements RequestOwner {
     if (request.state === "ended") return false;
     const { session, number } = request;
     const why = `met a bug in this client: ${what}`;
-    this.#finish(request, requestError(request, "ASSERTION", "unknown", why, "Please report it."), null);
+    this.#finish(
+      request,
+      requestError(request, "ASSERTION", why, { outcome: "unknown", explanation: "Please report it." }),
+      null,
+    );
     // Its number would otherwise hold back the window of the session.
     if (session !== null) this.#options.settle(session, number, () => undefined);
     return false;
@@ -367,12 +375,12 @@ export class Requests implements RequestOwner {
     const request = new Request(this, content, clock.nowMs(), timeoutMs, lane, onEnd);
     if (signal?.aborted === true) {
       const why = "was not sent: its signal had fired before";
-      return onEnd(requestError(request, "ABORTED", "not-applied", why), null);
+      return onEnd(requestError(request, "ABORTED", why, { outcome: "not-applied" }), null);
     }
     const waitingCount = this.#pending.size + this.#callQueue.size + this.#queuedReads;
     if (waitingCount >= (mayOvertake ? 2 : 1) * limits.waitingMax && request.work !== "ends") {
       const why = `was not sent: ${limits.waitingMax} others wait in this client`;
-      return onEnd(requestError(request, "OVERLOADED", "not-applied", why), null);
+      return onEnd(requestError(request, "OVERLOADED", why, { outcome: "not-applied" }), null);
     }
     if (signal !== undefined) {
       request.stopListening = onAbort(signal, () =>
@@ -575,7 +583,7 @@ export class Requests implements RequestOwner {
       const others = typeof responder === "number" ? endpoints.listNodesUnlessIncludes(responder) : null;
       if (others === null) return responder === "leader" ? this.#retryAfterPause() : wakeAt(0);
       const why = `asked for node ${responder}, but the cluster only has ${nameNodes(others)}`;
-      return this.#finish(request, requestError(request, "NO_REPLICA", "not-applied", why), null);
+      return this.#finish(request, requestError(request, "NO_REPLICA", why, { outcome: "not-applied" }), null);
     }
     if (responder === "any" && this.#tryShortcut(request, link)) return;
     const mayOvertake = request.lane === "urgent" || request.lane === "session";
@@ -709,7 +717,12 @@ export class Requests implements RequestOwner {
       else if (settled.outcome === "forgotten")
         this.#abandon(request, "SESSION_ENDED", "has an outcome that nobody knows any more: its session has ended");
       else if (!this.#order.wasOvertaken(request, settled.reply.revision)) this.#finish(request, null, settled.reply);
-      else this.#finish(request, requestError(request, refusal.code, "unknown", "was overtaken by a later call"), null);
+      else
+        this.#finish(
+          request,
+          requestError(request, refusal.code, "was overtaken by a later call", { outcome: "unknown" }),
+          null,
+        );
     });
   }
 
@@ -746,7 +759,7 @@ export class Requests implements RequestOwner {
     const error =
       code === "DEADLINE"
         ? timeoutError(request, outcome, why, this.#report())
-        : requestError(request, code, outcome, why);
+        : requestError(request, code, why, { outcome });
     const canAskForOutcome = code === "DEADLINE" || code === "ABORTED";
     if (outcome !== "unknown" || session === null || !canAskForOutcome) return this.#finish(request, error, null);
     // Otherwise, each timeout would free capacity for a further call, and add a `settle` to the load.

@@ -1,5 +1,6 @@
+import { refusalIn } from "../requests/request-errors.ts";
 import { QuorateError, sameBytes } from "@quorate/base";
-import { clusterReplacedError, reasonInMessage, refusedError, type Reply } from "@quorate/machine";
+import { clusterReplacedError, refusedError, type Reply } from "@quorate/machine";
 import type { ErrorFrame, EventFrame, ServerFrame } from "../connections/dial.ts";
 import type { ClientLimits } from "../limits.ts";
 import { findSizeRefusal } from "../request-size.ts";
@@ -232,7 +233,8 @@ export class Watch implements ResponseHandler {
     this.aheadSerial = 0;
   }
 
-  #refused(link: Link, { code, reason, message }: ErrorFrame): void {
+  #refused(link: Link, frame: ErrorFrame): void {
+    const { code, reason, message } = frame;
     const knownCode = parseCode(code);
     const nowMs = this.#owner.nowMs();
     if (code !== "OVERLOADED") this.#overloadedFromMs = Infinity;
@@ -241,8 +243,7 @@ export class Watch implements ResponseHandler {
     if (knownCode === null || !(FINAL_CODES.has(knownCode) || isOverloadedTooLong))
       return this.#owner.refused(link, message);
     const subject = `The watch of "${this.#options.machine}"`;
-    if (knownCode === "REFUSED")
-      return this.end(refusedError(reasonInMessage(message), subject, { outcome: "not-applied" }));
+    if (knownCode === "REFUSED") return this.end(refusedError(refusalIn(frame), subject, { outcome: "not-applied" }));
     this.end(new QuorateError(knownCode, `${subject} was refused: ${message}`, { outcome: "not-applied", reason }));
   }
 

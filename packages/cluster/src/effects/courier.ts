@@ -23,7 +23,6 @@ import {
   type Caller,
   clipReason,
   LOG,
-  splitRefusal,
   type MachineDefinition,
   QUEUE,
   REVISION_JUMP,
@@ -325,7 +324,7 @@ function failureOf(effect: Run[number], outcome: Outcome, failedCount: number): 
   const { id, channel, failures, backlog } = effect;
   if (outcome === "skipped") return { id, ...(routeOf(channel)[2] === APP_MACHINE ? SKIPPED_IN_APP : SKIPPED) };
   if (!(outcome instanceof QuorateError)) return null;
-  const reason = clipReason(`${outcome.code}: ${splitRefusal(outcome.message)[0]}`);
+  const reason = clipReason(`${outcome.code}: ${outcome.message}`);
   if (mustWait(outcome)) {
     // An exchange that is stuck in many channels makes only about one attempt per millisecond.
     const crowdMs = Math.min(failedCount, Math.ceil(backlog?.exchangeSize ?? 0));

@@ -1,4 +1,4 @@
-import { hasInnerReason, Knob, QuorateError } from "@quorate/base";
+import { Knob, QuorateError } from "@quorate/base";
 import {
   EFFECTS_MACHINE,
   effectsAnswers,
@@ -58,7 +58,7 @@ export class LogDeliveries {
     const { doneTo, error } = await this.#appenderOf(log).append(quorate.log(log), effects, hasUsed, this.#options);
     const outcomes = effects.filter(({ id }) => id <= doneTo).map((): Outcome => "done");
     if (outcomes.length > 0 && hasStandby(this.#replica)) await this.#awaitStandby(quorate, log);
-    if (error === null || PASSING.some((reason) => hasInnerReason(error.message, reason))) return outcomes;
+    if (error === null || PASSING.some((reason) => error.innerReason === reason)) return outcomes;
     if (error.code !== "BAD_COMMAND") return [...outcomes, error];
     const message = `the group of the log may not be upgraded yet. See: quorate upgrade status (${error.message})`;
     return [...outcomes, new QuorateError("NOT_ACTIVE", message, { outcome: "not-applied" })];

@@ -1,4 +1,4 @@
-import { type Clock, QuorateError, readSplitReason } from "@quorate/base";
+import { type Clock, QuorateError } from "@quorate/base";
 import {
   type CatalogState,
   countRootRanges,
@@ -6,6 +6,7 @@ import {
   MOVE_TEXT_LENGTH_MAX,
   type RangeMove,
   runnableMoves,
+  splitReasonOf,
 } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
 import { findLastKeys } from "@quorate/kv";
@@ -15,7 +16,7 @@ import type { Quorate } from "@quorate/sdk";
 import { type Duty, IDLE } from "../runtime/duty.ts";
 import { changeRanges, queryGroup } from "../runtime/group-calls.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
-import { type AttemptCalls, isCausedByMissingRows } from "../transactions/attempt-calls.ts";
+import type { AttemptCalls } from "../transactions/attempt-calls.ts";
 import { MovePace } from "./move-pace.ts";
 import { type MoveRequest, type MoveResult, SLICE_BYTES, type SliceMove } from "./slice-move.ts";
 
@@ -131,7 +132,7 @@ export class Mover {
       return result.pauseMs;
     }
     // The source goes on where it has stopped, so a slow disk delays the move, but must not end it.
-    if (result.kind === "aborted" && isCausedByMissingRows(result.abort)) {
+    if (result.kind === "aborted" && result.abort.innerReason === "rows-missing") {
       run.progressMs = clock.nowMs();
       return 0;
     }
@@ -157,7 +158,7 @@ export class Mover {
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "an earlier slice is not resolved", { outcome: "not-applied" });
     const span = intersect(place.span, rest);
-    const isTail = (move.reason ?? readSplitReason(move)) === "tail";
+    const isTail = splitReasonOf(move) === "tail";
     const findPart = isTail ? () => this.#findLastKeys(move.from, span) : undefined;
     const bytes = sizes.reduce((sum, size) => sum + size.bytes, movedBytes);
     const onNode = replicas().reduce((sum, replica) => sum + replica.state().commandsApplied, 0);

@@ -1,5 +1,13 @@
-import { hasInnerReason, INNER_WORDS, QuorateError, SPLIT_WORDS } from "@quorate/base";
-import { type CatalogState, mayMove, type MoveOrder, rangesOf, runnableMoves } from "@quorate/catalog";
+import { QuorateError } from "@quorate/base";
+import {
+  type CatalogState,
+  encodeSplitReason,
+  mayMove,
+  type MoveOrder,
+  rangesOf,
+  runnableMoves,
+  splitReasonOf,
+} from "@quorate/catalog";
 import {
   adviseMerge,
   bytesOf,
@@ -118,7 +126,7 @@ export class RangeController {
     const sharing = sharingOf(catalog, this.#context.limits.splitBytes);
     const steadyMs = history.addGroupsForNodes(findVotingNodes(catalog).length, sharing.groups, isSteady, nowMs);
     const groupsForNodesMs = hasChosenGroups ? -1 : steadyMs;
-    if (ranges.moves.some(({ why }) => hasInnerReason(why, "spreads-leaders"))) history.noteSpread(nowMs);
+    if (ranges.moves.some((move) => splitReasonOf(move) === "leaders")) history.noteSpread(nowMs);
     const leadersOverloadedMs = history.addLeaders(groups, nodes, nowMs);
     if (ranges.moves.length > 0) return this.#endStalledMoves(view, nowMs);
     this.#stalledMs.clear();
@@ -259,8 +267,7 @@ export class RangeController {
 
 function explainSplit(from: number, by: SplitBy): Pick<MoveOrder, "why" | "reason"> {
   if (by === "nodes" || by === "positions") return { why: "the cluster has more nodes" };
-  if (by === "leaders") return { why: INNER_WORDS["spreads-leaders"], reason: "load" };
-  return { why: `group ${from} is ${SPLIT_WORDS[by]}`, reason: by };
+  return encodeSplitReason(from, by);
 }
 
 function describe(hints: readonly RangeHint[]): string {

@@ -16,7 +16,6 @@
  */
 import { backoffMs, crc32c, Knob, QuorateError } from "@quorate/base";
 import {
-  type Abort,
   type Attempt,
   type Claimant,
   type MachineSpan,
@@ -27,7 +26,7 @@ import {
 import type { Span } from "@quorate/machine";
 import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { abortOf } from "../transactions/attempt-calls.ts";
+import { abortOf, type RequestAbort } from "../transactions/attempt-calls.ts";
 import type { AttemptContext } from "../transactions/node-transactions.ts";
 
 export const SLICE_BYTES: number = 256 << 10;
@@ -67,7 +66,7 @@ export type MoveResult =
       readonly heldMs: number;
     }
   /** `pinned` is the start of the span, if its sessions keep it in place. After `silent`, the slice may still move. */
-  | { readonly kind: "aborted"; readonly abort: Abort; readonly pinned: Span | null };
+  | { readonly kind: "aborted"; readonly abort: RequestAbort; readonly pinned: Span | null };
 
 /** A conflict that another attempt, after this pause, may not have. */
 export interface MoveConflict {
@@ -144,7 +143,7 @@ export class SliceMove {
   }
 
   /** Returns the revision of the import, or why there is none. */
-  async #transfer(attempt: Attempt, claimant: Claimant | null, slice: MachineSpan): Promise<number | Abort> {
+  async #transfer(attempt: Attempt, claimant: Claimant | null, slice: MachineSpan): Promise<number | RequestAbort> {
     const { calls, endsSessions, standby } = this.#context;
     const { from, to } = this.#request;
     let isDeciding = false;
@@ -249,6 +248,6 @@ export class SliceMove {
   }
 }
 
-function aborted(abort: Abort): MoveResult {
+function aborted(abort: RequestAbort): MoveResult {
   return { kind: "aborted", abort, pinned: null };
 }

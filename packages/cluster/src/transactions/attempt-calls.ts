@@ -1,4 +1,4 @@
-import { type Clock, type Code, hasInnerReason, Knob, QuorateError } from "@quorate/base";
+import { type Clock, type Code, type InnerReason, Knob, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { pause, routerOf } from "@quorate/client";
 import {
@@ -137,17 +137,19 @@ export class AttemptCalls {
   }
 }
 
+export interface RequestAbort extends Abort {
+  /** That of the error which has caused the abort. Logs and replies do not hold it. */
+  readonly innerReason?: InnerReason;
+}
+
 /** Returns the abort that follows from the error of a request to `group`. */
-export function abortOf(error: unknown, group: number, part: number): Abort {
+export function abortOf(error: unknown, group: number, part: number): RequestAbort {
   if (!(error instanceof QuorateError)) throw error;
   const reason = clipReason(`group ${group}: ${error.message}`);
   if (error.code === "WRONG_GROUP") return { cause: "moved", part, reason };
   // A group that nodes of two releases have begun gets `quorate.ranges` after the upgrade.
   const code = error.code === "UNKNOWN_MACHINE" ? "NOT_ACTIVE" : error.code;
-  return readAbort(error) ?? { cause: FINAL_CODES.has(code) ? code : "silent", part, reason };
-}
-
-/** Whether `abortOf` has made `abort` from `ROWS_MISSING`. */
-export function isCausedByMissingRows({ reason }: Abort): boolean {
-  return hasInnerReason(reason, "rows-missing");
+  const { innerReason } = error;
+  const cause = FINAL_CODES.has(code) ? code : "silent";
+  return readAbort(error) ?? { cause, part, reason, ...(innerReason !== undefined && { innerReason }) };
 }

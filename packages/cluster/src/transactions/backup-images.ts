@@ -1,13 +1,4 @@
-import {
-  checkInt,
-  checkList,
-  checkTuple,
-  type Codec,
-  errorWithReason,
-  QuorateError,
-  REASONS,
-  tupleCodec,
-} from "@quorate/base";
+import { checkInt, checkList, checkTuple, type Codec, errorWithReason, QuorateError, tupleCodec } from "@quorate/base";
 import type { LeaseHolder, Replica } from "@quorate/log";
 import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/keyed";
 import { probeRead, type ServedReplica } from "@quorate/net";
@@ -57,7 +48,7 @@ export function refusingUnpaused(replica: Replica, snapshot: ServedReplica["snap
         if (error !== null) return done(error, chunk);
         replica.read("stale", 0, RANGES_MACHINE, STATUS_QUERY, (readError, reply) => {
           if (readError !== null || !decodeReport("status", reply.bytes).isEntangled) return done(readError, chunk);
-          const message = `group ${replica.group} ${REASONS["needs-pause"].words}, which this program cannot save. Save the cluster with the release that its nodes run`;
+          const message = `group ${replica.group} was part of transactions or moves, which this program cannot save. Save the cluster with the release that its nodes run`;
           done(errorWithReason("needs-pause", message), chunk);
         });
       },

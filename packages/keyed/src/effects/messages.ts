@@ -185,35 +185,44 @@ export const effectLists: Codec<readonly Effect[]> = messageCodec(
 
 const failureField = objectField<Failure>({ id: checkNatural, reason: checkText(1_000), pauseMs: checkNatural });
 
-export const effectsCommandKinds: VersionedField<EffectsCommand, "effects"> = commandUnion<EffectsCommand, "effects">({
-  deliver: {
-    number: 1,
-    since: { effects: 1 },
-    fields: {
-      group: checkGroup,
-      id: checkNatural,
-      asOf: checkNatural,
-      after: checkNatural,
-      version: checkNatural,
-      channel: checkChannel,
-      bytes: checkAnyBytes,
-      sender: laterField(
-        { effects: BUDGETS_SINCE },
-        objectField<NonNullable<Delivery["sender"]>>({ load: checkAmount, exchange: nullableField(exchangeField) }),
-      ),
-    },
-  },
-  settle: { number: 2, since: { effects: 1 }, fields: { doneTo: checkNatural, failure: nullableField(failureField) } },
-  forget: { number: 3, since: { effects: 1 }, fields: { group: checkGroup, asOf: checkNatural, ids: checkIds } },
-  retry: { number: 4, since: { effects: 1 }, fields: { id: checkNatural } },
-  drop: { number: 5, since: { effects: 1 }, fields: { id: checkNatural } },
-  pause: { number: 6, since: { effects: 1 }, fields: { id: checkId, ttlMs: checkNatural } },
-  resume: { number: 7, since: { effects: 1 }, fields: { id: checkId } },
-  "retry-all": { number: 8, since: { effects: BUDGETS_SINCE }, fields: { pattern: checkPattern } },
-  "drop-all": { number: 9, since: { effects: BUDGETS_SINCE }, fields: { pattern: checkPattern } },
-});
+export const effectsCommandKinds: VersionedField<EffectsCommand, "effects"> = /* @__PURE__ */ createCommandKinds();
 
-export const effectsCommands: Codec<EffectsCommand> = messageCodec(effectsCommandKinds);
+/** Functions create the large codecs, so that bundlers can drop them from clients. */
+function createCommandKinds(): VersionedField<EffectsCommand, "effects"> {
+  return commandUnion<EffectsCommand, "effects">({
+    deliver: {
+      number: 1,
+      since: { effects: 1 },
+      fields: {
+        group: checkGroup,
+        id: checkNatural,
+        asOf: checkNatural,
+        after: checkNatural,
+        version: checkNatural,
+        channel: checkChannel,
+        bytes: checkAnyBytes,
+        sender: laterField(
+          { effects: BUDGETS_SINCE },
+          objectField<NonNullable<Delivery["sender"]>>({ load: checkAmount, exchange: nullableField(exchangeField) }),
+        ),
+      },
+    },
+    settle: {
+      number: 2,
+      since: { effects: 1 },
+      fields: { doneTo: checkNatural, failure: nullableField(failureField) },
+    },
+    forget: { number: 3, since: { effects: 1 }, fields: { group: checkGroup, asOf: checkNatural, ids: checkIds } },
+    retry: { number: 4, since: { effects: 1 }, fields: { id: checkNatural } },
+    drop: { number: 5, since: { effects: 1 }, fields: { id: checkNatural } },
+    pause: { number: 6, since: { effects: 1 }, fields: { id: checkId, ttlMs: checkNatural } },
+    resume: { number: 7, since: { effects: 1 }, fields: { id: checkId } },
+    "retry-all": { number: 8, since: { effects: BUDGETS_SINCE }, fields: { pattern: checkPattern } },
+    "drop-all": { number: 9, since: { effects: BUDGETS_SINCE }, fields: { pattern: checkPattern } },
+  });
+}
+
+export const effectsCommands: Codec<EffectsCommand> = /* @__PURE__ */ messageCodec(effectsCommandKinds);
 
 const verdictField = nameField({ done: 1, later: 2, absent: 3, skipped: 4 });
 const checkCount = checkTuple(checkNatural);
@@ -223,36 +232,44 @@ export const effectsResults: Codec<EffectsResult> = messageCodec<EffectsResult>(
   decode: (item) => (Array.isArray(item) ? checkCount(item)[0] : verdictField.decode(item)),
 });
 
-export const effectsQueries: Codec<EffectsQuery> = messageCodec(
-  unionField<EffectsQuery>({
-    list: [2, { after: checkNatural, onlyFailed: checkBoolean }],
-    receipts: [3, { group: checkGroup }],
-    finished: [4, { ids: checkIds }],
-    channel: [6, { id: checkNatural }],
-    next: [
-      5,
-      {
-        limit: checkNatural,
-        busy: checkIds,
-        fullSpans: listField(spanField, Infinity),
-        fullLanes: checkList(anyText, Infinity),
-      },
-    ],
-  }),
-);
+export const effectsQueries: Codec<EffectsQuery> = /* @__PURE__ */ createQueryCodec();
 
-export const effectsAnswers: Codec<EffectsAnswer> = messageCodec(
-  objectField<EffectsAnswer>({
-    pending: checkNatural,
-    failed: checkNatural,
-    sources: checkIds,
-    effects: listField(pendingField, Infinity),
-    ids: checkIds,
-    backlogs: optionalField(
-      listField(objectField<Backlog>({ load: checkAmount, exchangeSize: checkAmount }), Infinity),
-    ),
-  }),
-);
+function createQueryCodec(): Codec<EffectsQuery> {
+  return messageCodec(
+    unionField<EffectsQuery>({
+      list: [2, { after: checkNatural, onlyFailed: checkBoolean }],
+      receipts: [3, { group: checkGroup }],
+      finished: [4, { ids: checkIds }],
+      channel: [6, { id: checkNatural }],
+      next: [
+        5,
+        {
+          limit: checkNatural,
+          busy: checkIds,
+          fullSpans: listField(spanField, Infinity),
+          fullLanes: checkList(anyText, Infinity),
+        },
+      ],
+    }),
+  );
+}
+
+export const effectsAnswers: Codec<EffectsAnswer> = /* @__PURE__ */ createAnswerCodec();
+
+function createAnswerCodec(): Codec<EffectsAnswer> {
+  return messageCodec(
+    objectField<EffectsAnswer>({
+      pending: checkNatural,
+      failed: checkNatural,
+      sources: checkIds,
+      effects: listField(pendingField, Infinity),
+      ids: checkIds,
+      backlogs: optionalField(
+        listField(objectField<Backlog>({ load: checkAmount, exchangeSize: checkAmount }), Infinity),
+      ),
+    }),
+  );
+}
 
 /** Returns the command or job that a delivery carries. */
 export function innerOfEffect(effect: EffectsCommand): readonly InnerCommand[] {

@@ -1,5 +1,5 @@
-import type { QuorateError } from "@quorate/base";
-import { clipReason, refusalTextOfError, type Settlement } from "@quorate/machine";
+import { joinRefusal, type QuorateError, refusalOf } from "@quorate/base";
+import { clipReason, type Settlement } from "@quorate/machine";
 import type { Abort, AbortCause } from "./commands.ts";
 
 const PASSING_CAUSES: ReadonlySet<AbortCause> = new Set(["blocked", "moved", "changed", "stale", "late", "silent"]);
@@ -29,7 +29,8 @@ export function abortSettlement({ cause, part, reason, thrown }: LocalAbort, log
 
 /** Returns the abort if `error` stems from `abortSettlement`; otherwise null. */
 export function readAbort(error: QuorateError): Abort | null {
-  const match = error.code === "REFUSED" ? /^(\S+) (\d+) (.*)$/su.exec(refusalTextOfError(error)) : null;
+  const refusal = refusalOf(error);
+  const match = refusal === null ? null : /^(\S+) (\d+) (.*)$/su.exec(joinRefusal(refusal));
   return match === null
     ? null
     : { cause: match[1] as AbortCause, part: Number(match[2]), reason: clipReason(match[3]!) };

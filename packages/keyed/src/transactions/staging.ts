@@ -1,4 +1,4 @@
-import { INNER_WORDS, reasonOf, type RequestId, sameBytes } from "@quorate/base";
+import { reasonOf, type RequestId, sameBytes, STORED_WORDS } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
 import {
   type ActiveMachine,
@@ -267,7 +267,7 @@ function nameBlocker({ intents, claims }: RangesState, accesses: readonly Machin
   const revision = accesses
     .flatMap(({ machine, span, writes }) => intents.conflicts(machine, span, writes))
     .reduce((oldest, { holder }) => Math.min(oldest, holder.revision), Infinity);
-  if (revision < Infinity) return `${INNER_WORDS.reserved} ${revision}`;
+  if (revision < Infinity) return `${STORED_WORDS.reserved} ${revision}`;
   const sinceMs = claims.oldestMs(accesses);
   return sinceMs < Infinity ? `claimed by a request of time ${sinceMs}` : "";
 }

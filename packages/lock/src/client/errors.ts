@@ -1,4 +1,4 @@
-import { type Code, QuorateError, type Reason, REASONS } from "@quorate/base";
+import { type Code, QuorateError, type Reason } from "@quorate/base";
 
 import type { Want } from "../machine/lock-request.ts";
 import type { LockRefusal } from "../machine/command.ts";
@@ -26,7 +26,7 @@ const REFUSALS: { readonly [R in LockRefusal]: readonly [code: Code, words: stri
   "leases-max": ["OVERLOADED", `leases hold or wait for ${LEASES_MAX} locks, which is the limit. Release some.`],
   "secret-in-use": [
     "REFUSED",
-    `an earlier request with this requestId had other locks, or another mode, ttlMs or delayMs. ${REASONS["key-reused"].words}.`,
+    "an earlier request with this requestId had other locks, or another mode, ttlMs or delayMs. Repeat it unchanged, or use a new key.",
   ],
 };
 
@@ -77,9 +77,19 @@ export interface Loss {
   readonly why: string;
 }
 
+/** Why a lock is lost, for each reason of `LOCK_LOST`. */
+export const LOSS_WORDS: Readonly<Partial<Record<Reason, string>>> = {
+  "lock-held-too-long": "its holder has kept it for longer than holdMsMax",
+  "lock-revoked": "it was revoked",
+  "lock-not-confirmed": "the log did not confirm it in time",
+  "lock-session-ended": "its session is over",
+  "lock-client-closing": "its client is closing",
+  "lease-ended": "its lease has expired, or was released",
+};
+
 /** @param addition - follows the words of the reason. */
 export function lossOf(reason: Reason, addition = ""): Loss {
-  return { reason, why: REASONS[reason].words + addition };
+  return { reason, why: LOSS_WORDS[reason] + addition };
 }
 
 /** Creates the error for a lock that is not held. */

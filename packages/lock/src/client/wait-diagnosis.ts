@@ -6,7 +6,7 @@
  *    A lock request that is granted earlier costs no read, and waiters share their reads.
  * 3. At the deadline, the error waits briefly for that read. If it stays unanswered, the cluster has failed meanwhile.
  */
-import { type Clock, type Detail, errorWithReason, QuorateError, type Reason, REASONS } from "@quorate/base";
+import { type Clock, type Detail, errorWithReason, QuorateError } from "@quorate/base";
 
 import type { Want } from "../machine/lock-request.ts";
 import { type Blocker, findBlocker } from "./blocker.ts";
@@ -16,6 +16,12 @@ import type { SharedListings } from "./shared-listings.ts";
 const LEAD_MS = 500;
 /** The error comes at most this long after the deadline. */
 const GRACE_MS = 200;
+
+const WORDS = {
+  "lock-busy": "the lock is busy",
+  "lock-held-by-self": "this client holds the lock itself",
+  "lock-unanswered": "the cluster did not answer about the lock",
+} as const;
 
 export interface DiagnosedRequest {
   readonly clock: Clock;
@@ -61,7 +67,7 @@ export class WaitDiagnosis {
     const finding = await this.#find();
     const lock = this.#request.wants.map((want) => want.lock).join(", ");
     const { reason, text, detail } = explain(finding, this.#estimateLogTimeMs());
-    const message = `Acquiring ${lock}: not granted ${limit}, because ${REASONS[reason].words}. ${text}`;
+    const message = `Acquiring ${lock}: not granted ${limit}, because ${WORDS[reason]}. ${text}`;
     return errorWithReason(reason, message, { detail: { lock, ...detail }, cause });
   }
 
@@ -109,7 +115,7 @@ export class WaitDiagnosis {
 function explain(
   finding: Finding,
   logTimeMs: number,
-): { readonly reason: Reason; readonly text: string; readonly detail?: Detail } {
+): { readonly reason: keyof typeof WORDS; readonly text: string; readonly detail?: Detail } {
   const advice = "Acquire again later, or with more time.";
   if (finding === "unanswered")
     return { reason: "lock-unanswered", text: "The lock may be free. Check the nodes with: quorate status" };

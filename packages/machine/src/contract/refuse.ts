@@ -1,11 +1,10 @@
 import {
+  decodeStoredFailure,
   type Detail,
   errorWithReason,
   QuorateError,
-  readStoredReason,
-  REASONS,
   type Refusal,
-  REFUSAL_MARK,
+  STORED_WORDS,
 } from "@quorate/base";
 
 /** A machine's file may import another copy of this package, so a class cannot identify refusals. */
@@ -99,15 +98,15 @@ export function findUnreadiness(thrown: unknown): string | null {
 
 /** Returns the error of a read that has ended with `notReady(lack)`. Deployed bundles report a lack only in words. */
 export function notReadyError(lack: string, detail: Detail = {}): QuorateError {
-  const reason = readStoredReason("NOT_ACTIVE", lack);
-  return new QuorateError("NOT_ACTIVE", lack, { outcome: "not-applied", detail, reason });
+  const { reason, innerReason } = decodeStoredFailure("NOT_ACTIVE", lack);
+  return new QuorateError("NOT_ACTIVE", lack, { outcome: "not-applied", detail, reason, innerReason });
 }
 
 /** What a command throws if the leader has made it for another state. The log stores no result for it (deploy rule 14). */
 export const OUTDATED: Error = /* @__PURE__ */ new Error("the room has changed while its method ran");
 
 /** The text of the `OVERLOADED` refusal of a reserved key. Clients retry this code. */
-export const RESERVED_WORDS: string = REASONS["key-reserved"].words;
+export const RESERVED_WORDS: string = STORED_WORDS["key-reserved"];
 /** What a query throws if it must wait. One object serves all, because the replica catches it. */
 export const KEY_RESERVED: QuorateError = /* @__PURE__ */ createKeyReserved();
 
@@ -124,16 +123,6 @@ function findMarked(thrown: unknown, mark: symbol): string | null {
     // A machine can throw anything, also a proxy that throws.
     return null;
   }
-}
-
-/** Returns the words with which a node reports a refusal. They must end the message. */
-export function describeRefusal(reason: string): string {
-  return REFUSAL_MARK + reason;
-}
-
-/** Returns the reason that `describeRefusal` has put into a message. */
-export function reasonInMessage(message: string): string {
-  return message.slice(message.indexOf(REFUSAL_MARK) + REFUSAL_MARK.length);
 }
 
 /** Shortens a text, and replaces what UTF-8 cannot represent. */

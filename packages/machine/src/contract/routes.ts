@@ -1,8 +1,8 @@
 /** How a step addresses an effect. */
-import { checkText, checkTuple, REASONS } from "@quorate/base";
+import { checkText, checkTuple, STORED_WORDS } from "@quorate/base";
 
 /** The reason with which a command or a delivery is refused if there is no space for its effects. */
-export const BACKLOG_FULL: string = REASONS["backlog-full"].words;
+export const BACKLOG_FULL: string = STORED_WORDS["backlog-full"];
 /** The target machine of a job, whose key is then the name of the queue. */
 export const QUEUE = "";
 /** The target machine of an append, whose key is then the name of the log. No machine has `@` in its name. */

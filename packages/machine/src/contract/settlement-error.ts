@@ -1,14 +1,16 @@
 import {
   appliedCodeEntry,
   codeEntry,
+  type CodeEntry,
+  decodeStoredFailure,
   describeSettlement,
+  detailWithRefusal,
   type Outcome,
   QuorateError,
-  readStoredReason,
+  REFUSAL_MARK,
   type RequestId,
 } from "@quorate/base";
 import type { Settlement } from "./composite.ts";
-import { describeRefusal } from "./refuse.ts";
 
 /**
  * Returns the error that the caller gets for `settlement`, or null if the settlement is a result.
@@ -21,27 +23,38 @@ import { describeRefusal } from "./refuse.ts";
  *   another copy of the request may still open a session.
  */
 export function settlementError(request: RequestId, settlement: Settlement): QuorateError | null {
-  return createError(request, settlement, codeEntry);
-}
-
-/** Like `settlementError`, for a request that was applied. It keeps the texts of all other codes out of clients. */
-export function appliedError(request: RequestId, settlement: Settlement): QuorateError | null {
-  return createError(request, settlement, appliedCodeEntry);
-}
-
-function createError(request: RequestId, settlement: Settlement, explain: typeof codeEntry): QuorateError | null {
-  const { error, bytes, reason, revision } = settlement;
+  const { error, bytes, reason: thrown, revision } = settlement;
   if (error === "") return null;
-  const { meaning, action } = explain(error);
-  const what = new TextDecoder().decode(bytes);
-  const advice = reason === undefined ? `${what === "" ? meaning : `${what}.`} To do: ${action}` : `${what}: ${reason}`;
-  const words = error === "REFUSED" ? describeRefusal(what + (reason ?? "")) : advice;
+  const text = new TextDecoder().decode(bytes);
+  const { reason, innerReason, refusal } = decodeStoredFailure(
+    error,
+    error === "REFUSED" ? text + (thrown ?? "") : text,
+  );
+  const words = refusal === null ? describeFailure(text, thrown, codeEntry(error)) : REFUSAL_MARK + refusal.reason;
+  const detail = { session: request.session, number: request.number, revision };
+  return new QuorateError(error, describeSettlement(request, words), {
+    outcome: outcomeOf(request, settlement),
+    detail: refusal === null ? detail : detailWithRefusal(detail, refusal),
+    request,
+    reason,
+    innerReason,
+  });
+}
+
+/** Like `settlementError`, for a request that was applied. It keeps the texts and reasons of all other codes out of clients. */
+export function appliedError(request: RequestId, settlement: Settlement): QuorateError | null {
+  const { error, bytes, reason: thrown, revision } = settlement;
+  if (error === "") return null;
+  const words = describeFailure(new TextDecoder().decode(bytes), thrown, appliedCodeEntry(error));
   return new QuorateError(error, describeSettlement(request, words), {
     outcome: outcomeOf(request, settlement),
     detail: { session: request.session, number: request.number, revision },
     request,
-    reason: readStoredReason(error, what),
   });
+}
+
+function describeFailure(text: string, thrown: string | undefined, { meaning, action }: CodeEntry): string {
+  return thrown === undefined ? `${text === "" ? meaning : `${text}.`} To do: ${action}` : `${text}: ${thrown}`;
 }
 
 function outcomeOf(request: RequestId, { error, revision }: Settlement): Outcome {

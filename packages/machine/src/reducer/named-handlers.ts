@@ -4,9 +4,8 @@
  * A named message is the pair `[name, argument]`. Any other message goes to the reducer's own `apply` or `query`.
  * Schemas run where `checkCommand` does: the log stores none of their words, which differ between versions of a library.
  */
-import { mistakeOfReducer, QuorateError, requireSynchronous, type Schema, validate } from "@quorate/base";
-import { refusalTextOf } from "../contract/refusal-text.ts";
-import { describeRefusal } from "../contract/refuse.ts";
+import { mistakeOfReducer, requireSynchronous, type Schema, splitRefusal, validate } from "@quorate/base";
+import { refusalTextOf, refusedQueryError } from "../contract/refusal-text.ts";
 import type { At, Shape } from "../contract/shape.ts";
 import type { MachineDefinition } from "../contract/state-machine.ts";
 import type { ReducerDefinition, Room, RoomView } from "./definition.ts";
@@ -79,9 +78,7 @@ function joinQueries(given: GivenReducer): Pick<GivenReducer, "query"> & ChecksQ
         return handler(state, (query as Pair)[1], room);
       } catch (error) {
         const refusal = refusalTextOf(error);
-        throw refusal === null
-          ? error
-          : new QuorateError("REFUSED", describeRefusal(refusal), { outcome: "not-applied" });
+        throw refusal === null ? error : refusedQueryError(splitRefusal(refusal));
       }
     },
     checkQuery(query) {

@@ -10,7 +10,7 @@ import {
   findJobChange,
   findJsonLoss,
   reasonOf,
-  REASONS,
+  STORED_WORDS,
   tupleCodec,
 } from "@quorate/base";
 import type { Effect, ExtendedDefinition, LogServices, MachineNeeds, ReducerNeeds } from "../contract/extensions.ts";
@@ -120,7 +120,7 @@ export class CallRoom implements Room {
     const dateMs = this.#log.date?.nowMs ?? null;
     if (dateMs !== null) return dateMs;
     notReady(
-      `${REASONS["date-unknown"].words}: all nodes must run this release, and the clocks of a majority must agree`,
+      `${STORED_WORDS["date-unknown"]}: all nodes must run this release, and the clocks of a majority must agree`,
     );
   }
 

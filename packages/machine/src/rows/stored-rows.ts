@@ -1,5 +1,5 @@
 /** What machines, logs and hosts need from each other to keep rows on disk (rules 54 to 58). */
-import { INNER_WORDS, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
 import type { RowTotals } from "./row-bytes.ts";
 
@@ -7,9 +7,14 @@ export type Row = readonly [key: string, value: Uint8Array];
 export type RowOrTombstone = readonly [key: string, value: Uint8Array | null];
 
 /** Thrown by `RowFiles` for a block that is on its way into memory, or damaged. No machine may turn it into a result. */
-export const ROWS_MISSING: QuorateError = new QuorateError("OVERLOADED", INNER_WORDS["rows-missing"], {
-  outcome: "not-applied",
-});
+export const ROWS_MISSING: QuorateError = new QuorateError(
+  "OVERLOADED",
+  "the data could not be read from disk in time: try again",
+  {
+    outcome: "not-applied",
+    innerReason: "rows-missing",
+  },
+);
 
 /** A step has needed a row that cannot be read. The state is torn, and the calls from `callIndex` on have no result. */
 export class UnreadableRows extends QuorateError {

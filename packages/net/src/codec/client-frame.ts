@@ -8,14 +8,13 @@ import {
   expectList,
   expectTuple,
   plainBytes,
-  type Reason,
-  REASONS,
   VALUES_MAX,
 } from "@quorate/base";
 import {
   type CallFrame,
   type ClientFrame,
   DIRECT_ROUTE,
+  type ErrorFrame,
   type GroupLeader,
   type NodeEndpoint,
   type Route,
@@ -38,10 +37,10 @@ import {
   readText,
   readWord,
 } from "./check.ts";
+import { decodeErrorItems, encodeErrorItems } from "./error-frame.ts";
 import { countGroupable, decodeCalls, encodeCalls, GROUPED_CALLS_MAX } from "./grouped-calls.ts";
-import { readReasonInWords } from "./reason-in-words.ts";
 import { decodeStatus, encodeStatus } from "./status.ts";
-import { ClientTag, MEMBER_ACTIONS, OUTCOMES, READ_LEVELS, ServerTag } from "./tags.ts";
+import { ClientTag, MEMBER_ACTIONS, NO_REQUEST_ID, READ_LEVELS, ServerTag } from "./tags.ts";
 
 /** The first message of a client. */
 export interface ClientHello {
@@ -55,12 +54,6 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 const WINDOW_BYTES_MAX = 2 ** 32 - 1;
 const FEATURES_MAX = 256;
-
-/**
- * Used as the request id in `leaders` items, which answer no request. Real request ids start at 1.
- * So even a client that does not know this kind of item cannot mistake it for a reply.
- */
-const NO_REQUEST_ID = 0;
 
 /** Every valid message of up to 1 MiB is within this, and clients put only one frame into a larger one. */
 const MESSAGE_VALUES_MAX = 2 * VALUES_MAX;
@@ -340,20 +333,10 @@ function decodeItemWithoutRoute(item: Item): ClientFrame {
 }
 
 /** Converts a replica's frame to an item. */
-function encodeServerItem(frame: ServerFrame): Item {
+function encodeServerItem(frame: Exclude<ServerFrame, ErrorFrame>): Item {
   switch (frame.kind) {
     case "reply":
       return [ServerTag.reply, frame.id, frame.revision, frame.logTimeMs, frame.bytes];
-    case "error":
-      return [
-        ServerTag.error,
-        frame.id,
-        frame.code,
-        OUTCOMES.indexOf(frame.outcome),
-        frame.settled,
-        fitMessage(frame.message),
-        frame.leader,
-      ];
     case "event":
       return [ServerTag.event, frame.id, frame.revision, frame.bytes];
     case "snapshot":
@@ -379,8 +362,11 @@ function encodeServerItem(frame: ServerFrame): Item {
 export function encodeServerFrames(frames: readonly ServerFrame[]): Uint8Array {
   const items: Item[] = [];
   for (const frame of frames) {
+    if (frame.kind === "error") {
+      items.push(...encodeErrorItems(frame));
+      continue;
+    }
     // A tag never changes its fields, so these are items of their own. A client skips those that it does not know.
-    if (frame.kind === "error") items.push([ServerTag.reason, NO_REQUEST_ID, frame.reason ?? ""]);
     if (frame.kind === "leaders" && frame.features !== undefined)
       items.push([ServerTag.features, NO_REQUEST_ID, frame.features]);
     if (frame.kind === "leaders" && frame.sites !== undefined)
@@ -407,35 +393,20 @@ export function decodeFramesWithoutStatus(message: Uint8Array): readonly ServerF
 
 function decodeServerItems(items: readonly Item[], decode: (item: Item) => ServerFrame | null): ServerFrame[] {
   const frames: ServerFrame[] = [];
-  let previous: Item | undefined;
   let features: readonly string[] | undefined;
-  for (const item of items) {
+  for (let index = 0; index < items.length; index++) {
+    const item = items[index]!;
     if (item[0] === ServerTag.features) features = decodeFeatures(item);
-    let frame = decode(item);
+    let frame = item[0] === ServerTag.error ? decodeErrorItems(items, index) : decode(item);
     if (frame?.kind === "leaders" && features !== undefined) {
       frame = { ...frame, features };
       features = undefined;
     }
-    if (frame?.kind === "leaders" && previous?.[0] === ServerTag.sites)
-      frames.push({ ...frame, sites: decodeSites(previous) });
-    else if (frame?.kind === "error")
-      frames.push({
-        ...frame,
-        reason:
-          previous?.[0] === ServerTag.reason ? decodeReason(previous) : readReasonInWords(frame.code, frame.message),
-      });
+    if (frame?.kind === "leaders" && items[index - 1]?.[0] === ServerTag.sites)
+      frames.push({ ...frame, sites: decodeSites(items[index - 1]!) });
     else if (frame !== null) frames.push(frame);
-    previous = item;
   }
   return frames;
-}
-
-/** A later release may send reasons that this one does not know. */
-function decodeReason(item: Item): Reason | null {
-  checkItemSize(item, 3);
-  expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
-  const reason = readText(item[2], 64);
-  return Object.hasOwn(REASONS, reason) ? (reason as Reason) : null;
 }
 
 function decodeFeatures(item: Item): readonly string[] {
@@ -472,18 +443,6 @@ function decodeServerItem(item: Item): ServerFrame | null {
         revision: readNatural(item[2]),
         logTimeMs: readMilliseconds(item[3]),
         bytes: expectBytes(item[4]),
-      };
-    case ServerTag.error:
-      checkItemSize(item, 7);
-      return {
-        kind: "error",
-        id: readId(item),
-        code: readText(item[2], 64),
-        reason: null,
-        outcome: readWord(item[3], OUTCOMES),
-        settled: checkBoolean(item[4]),
-        message: readText(item[5], FRAME_LIMITS.messageLengthMax),
-        leader: expectInt(item[6], 0, NODE_MAX),
       };
     case ServerTag.event:
       checkItemSize(item, 4);

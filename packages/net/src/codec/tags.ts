@@ -86,7 +86,15 @@ export const ServerTag = {
   reason: 13,
   /** Precedes each `leaders` item. */
   features: 14,
+  /** Precedes each `reason` item. */
+  causes: 15,
 } as const;
+
+/**
+ * The request id of items that answer no request. Real request ids start at 1, so even a client that does not know
+ * the kind of such an item cannot mistake it for a reply.
+ */
+export const NO_REQUEST_ID = 0;
 
 /** The feature of a node that understands `ClientTag.calls`. */
 export const GROUPED_CALLS = "grouped-calls";

@@ -1,5 +1,5 @@
-import type { Clock, QuorateError, RequestId } from "@quorate/base";
-import type { ClientFrame, MemberChange, Route, ServerFrame, StatusFields } from "@quorate/client";
+import { type Clock, type QuorateError, refusalOf, type RequestId } from "@quorate/base";
+import type { ClientFrame, ErrorFrame, MemberChange, Route, StatusFields } from "@quorate/client";
 import type { Done, LeaseHolder, SnapshotChunk } from "@quorate/log";
 import type { ReadLevel, Reply, Watcher } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
@@ -74,8 +74,10 @@ export function isSettled(error: QuorateError): boolean {
 }
 
 /** Returns the frame that reports `error` to the client as the reply to request `id`. */
-export function errorFrame(id: number, error: QuorateError, leader: number): ServerFrame {
+export function errorFrame(id: number, error: QuorateError, leader: number): ErrorFrame {
   const hint = error.detail["leader"];
+  const { innerReason } = error;
+  const refusal = refusalOf(error);
   return {
     kind: "error",
     id,
@@ -85,6 +87,8 @@ export function errorFrame(id: number, error: QuorateError, leader: number): Ser
     settled: isSettled(error),
     message: error.message,
     leader: typeof hint === "number" ? hint : leader,
+    ...(innerReason !== undefined && { innerReason }),
+    ...(refusal !== null && { refusal }),
   };
 }
 

@@ -1,4 +1,4 @@
-import { type Clock, type Code, Knob, QuorateError, type RequestId } from "@quorate/base";
+import { type Clock, type Code, detailWithRefusal, Knob, QuorateError, type RequestId } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, Link, ResponseHandler, Route, ServerFrame } from "@quorate/client";
 import type { Done, LeaseHolder, SnapshotChunk } from "@quorate/log";
 import { isUrgent, Reader, type ReadLevel, type Reply } from "@quorate/machine";
@@ -263,10 +263,16 @@ class ForwardedRequest implements ResponseHandler, PendingForward {
  * @param request - the id of a call; null for a read.
  */
 function decodeError(
-  { code, reason, outcome, settled, message, leader }: ErrorFrame,
+  { code, reason, innerReason, refusal, outcome, settled, message, leader }: ErrorFrame,
   request: RequestId | null,
 ): QuorateError {
   // A newer release may send a code that this program does not know. Pass it on unchanged.
   const detail = settled ? { leader, revision: 0 } : { leader };
-  return new QuorateError(code as Code, message, { outcome, detail, request: settled ? request : null, reason });
+  return new QuorateError(code as Code, message, {
+    outcome,
+    detail: refusal === undefined ? detail : detailWithRefusal(detail, refusal),
+    request: settled ? request : null,
+    reason,
+    innerReason,
+  });
 }

@@ -1,6 +1,6 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import type { ServerFrame } from "@quorate/client";
-import type { ServedWatcher } from "./port-context.ts";
+import { errorFrame, type ServedWatcher } from "./port-context.ts";
 
 /** Options of a {@link ServedWatch}. */
 export interface ServedWatchOptions {
@@ -118,8 +118,7 @@ export class ServedWatch {
     const { id, write, ended } = this.#options;
     this.close();
     if (error instanceof QuorateError && error.code !== "CLOSED") {
-      const { code, reason, outcome, message } = error;
-      write({ kind: "error", id, code, reason, outcome, settled: false, message, leader: 0 }, 0);
+      write({ ...errorFrame(id, error, 0), settled: false, leader: 0 }, 0);
     } else {
       write({ kind: "watch-ended", id, why: error instanceof Error ? error.message : String(error) }, 0);
     }

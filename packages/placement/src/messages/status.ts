@@ -7,9 +7,11 @@ import {
   type Conversion,
   decodeTuple,
   encodeTuple,
+  expectTuple,
   listField,
   messageCodec,
   objectField,
+  optionalField,
 } from "@quorate/base";
 import { NODE_MAX } from "@quorate/paxos";
 import type { Note } from "../view.ts";
@@ -58,7 +60,6 @@ const stepStatusField: Conversion<StepStatus> = objectField({
   refusal: sentence,
 });
 
-/** Encodes the answer to the node request `placement`. */
 export const placementStatusCodec: Codec<PlacementStatus> = messageCodec(
   objectField<PlacementStatus>({
     node: checkInt(1, NODE_MAX),
@@ -66,7 +67,14 @@ export const placementStatusCodec: Codec<PlacementStatus> = messageCodec(
     planAgeMs: checkNullable(natural),
     problem: sentence,
     steps: listField(stepStatusField, GROUPS_MAX),
-    notes: listField(objectField({ text: sentence, groups: checkList(groupId, GROUPS_MAX) }), NOTES_MAX),
+    notes: listField(
+      objectField<Note>({
+        text: sentence,
+        groups: checkList(groupId, GROUPS_MAX),
+        node: optionalField(checkInt(1, NODE_MAX)),
+      }),
+      NOTES_MAX,
+    ),
     lastStep: {
       encode: (step) => (step === null ? null : stepStatusField.encode(step)),
       decode: checkNullable(stepStatusField.decode),
@@ -74,8 +82,25 @@ export const placementStatusCodec: Codec<PlacementStatus> = messageCodec(
   }),
 );
 
-/** Encodes the content of the node request `placement`: the group to explain, or 0 for none. */
-export const explainedGroupCodec: Codec<number> = {
-  encode: (group) => encodeTuple(group),
-  decode: (bytes) => groupId(decodeTuple(bytes)),
+/** The content of the node request `placement`. */
+export interface PlacementRequest {
+  /** The group to explain, or 0 for none. */
+  readonly group: number;
+  /** Whether notes may have their `node`. Clients of 0.9.0 cannot decode that, and nodes of 0.9.0 refuse to be asked for it. */
+  readonly namesNodes: boolean;
+}
+
+export const placementRequestCodec: Codec<PlacementRequest> = {
+  encode: ({ group, namesNodes }) => encodeTuple(namesNodes ? [group] : group),
+  decode(bytes) {
+    const value = decodeTuple(bytes);
+    const namesNodes = Array.isArray(value);
+    return { group: groupId(namesNodes ? expectTuple(value, 1)[0] : value), namesNodes };
+  },
 };
+
+/** Encodes the answer in the form that the request has asked for. */
+export function encodePlacementStatus(status: PlacementStatus, { namesNodes }: PlacementRequest): Uint8Array {
+  const notes = namesNodes ? status.notes : status.notes.map(({ text, groups }) => ({ text, groups }));
+  return placementStatusCodec.encode({ ...status, notes });
+}

@@ -13,7 +13,7 @@ export function moveLeadersAway(draft: PlanDraft): void {
     const successor = findSuccessor(draft, group);
     if (successor !== null && draft.nodes.find(successor)?.state === "up")
       draft.handOver(group, successor, `${why}: node ${successor} leads`);
-    else draft.notes.add(`${why}, and no other voter can lead now`, group.group);
+    else draft.notes.add(`${why}, and no other voter can lead now`, group.group, group.leader);
   }
 }
 

@@ -6,7 +6,7 @@
  * - The digest of the request has a key of its own. It is written in the same transaction, with the same lifetime.
  * - A result without a digest matches every request.
  */
-import { decodeCbor, encodeCbor, reasonOf, sameBytes } from "@quorate/base";
+import { decodeCbor, encodeCbor, reasonOf, refusalFields, sameBytes } from "@quorate/base";
 import type { KeyspaceInTransaction } from "@quorate/kv";
 import { refusedError, withSortedFields } from "@quorate/machine";
 import { digestBytes } from "../hash-text.ts";
@@ -46,7 +46,10 @@ export async function runOnce<T>(
   if (found >= 0) {
     const first = await places[found]!.get(requestKeyOf(key));
     if (first !== null && !sameBytes(first.value, requestDigest))
-      throw refusedError(OTHER_REQUEST, "The transaction", { outcome: "not-applied", reason: "key-reused" });
+      throw refusedError(refusalFields(OTHER_REQUEST), "The transaction", {
+        outcome: "not-applied",
+        reason: "key-reused",
+      });
     return decodeCbor(new Uint8Array(entries[found]!.value)) as T;
   }
   const result = await run();

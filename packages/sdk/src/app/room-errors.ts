@@ -1,6 +1,6 @@
 /** Users know rooms by name. They know neither the machine that has them all, nor sessions and request numbers. */
 import { APP_MACHINE, JOB_ROOMS, nameRoom, splitRoomKey } from "@quorate/app";
-import { describeRequest, QuorateError, removeRequestIds, replaceMachineName } from "@quorate/base";
+import { describeRequest, QuorateError, refusalOf, removeRequestIds, replaceMachineName } from "@quorate/base";
 import { COMMIT_ADDRESS } from "@quorate/keyed";
 
 const NO_APPLICATION =
@@ -36,13 +36,14 @@ export async function* withRoomErrors<T>(items: AsyncIterable<T>, key: string): 
 /** Returns an error that differs only in its message. */
 export function inUsersWords(error: unknown, key: string | null): unknown {
   if (!(error instanceof QuorateError) || error.constructor !== QuorateError) return error;
-  const { code, outcome, detail, request, reason, cause } = error;
+  const { code, outcome, detail, request, reason, innerReason, cause } = error;
   // A refusal begins with the user's own words.
-  const own = code === "REFUSED" && error.message.startsWith(`${detail["reason"]}`) ? `${detail["reason"]}` : "";
+  const words = refusalOf(error)?.reason ?? "";
+  const own = error.message.startsWith(words) ? words : "";
   const rest = replaceInternalNames(error.message.slice(own.length), key);
   const message = reason === "no-application" ? NO_APPLICATION : own + rest;
   if (message === error.message) return error;
-  return new QuorateError(code, message, { outcome, detail, request, cause, reason });
+  return new QuorateError(code, message, { outcome, detail, request, cause, reason, innerReason });
 }
 
 function replaceInternalNames(message: string, key: string | null): string {

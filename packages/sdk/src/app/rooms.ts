@@ -11,7 +11,7 @@ import {
   keyOfRoom,
   nameRoom,
 } from "@quorate/app";
-import { argument, idempotencyKeyIn, QuorateError } from "@quorate/base";
+import { argument, idempotencyKeyIn, QuorateError, splitRefusal } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import {
   CALL_OPTIONS,
@@ -208,5 +208,5 @@ export function deferredRoom(
 
 function valueOf(key: string, answer: AppAnswer): unknown {
   if ("value" in answer) return answer.value;
-  throw refusedError(answer.refusal, `The query of ${nameRoom(key)}`, { outcome: "not-applied" });
+  throw refusedError(splitRefusal(answer.refusal), `The query of ${nameRoom(key)}`, { outcome: "not-applied" });
 }

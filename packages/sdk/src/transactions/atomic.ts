@@ -1,14 +1,6 @@
 import { argument, encodeWithMaps, type LiteralHint, type Refusal, type Uninferred } from "@quorate/base";
 import { mayPass } from "@quorate/keyed";
-import {
-  type CallOptions,
-  type Exact,
-  type PlannedCommand,
-  type Replying,
-  type ReplyTo,
-  splitRefusal,
-  type Transactional,
-} from "@quorate/machine";
+import type { CallOptions, Exact, PlannedCommand, Replying, ReplyTo, Transactional } from "@quorate/machine";
 import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
 import { Contest, type TransactionContext } from "./contest.ts";
 import { abortError, type TryAbort } from "./errors.ts";
@@ -159,7 +151,7 @@ async function commitPlan(
     if (!isResult) throw abortError({ ...abort, part: place });
     const isFalse = abort.cause === "unmet" && abort.part < conditions.length;
     const unmet = isFalse ? "the condition is false" : "the result is not the expected one";
-    const [reason, refused] = abort.cause === "unmet" ? [unmet, null] : splitRefusal(abort.reason);
+    const { reason, refused } = abort.fields?.refusal ?? { reason: unmet, refused: null };
     if (!isFalse || otherwise.length === 0)
       return { succeeded: false, failedPart: place, reason, ...(refused !== null && { refused }), results: [] };
     const instead = await tryOtherwise(contest, { ...command, span }, otherwise);

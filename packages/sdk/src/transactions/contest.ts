@@ -1,4 +1,4 @@
-import { backoffMs, type Clock, hasInnerReason, isThenable, nextBackoffMs, QuorateError } from "@quorate/base";
+import { backoffMs, type Clock, isThenable, nextBackoffMs, QuorateError } from "@quorate/base";
 import { keyedFraction, limitWait, pause, type RangeRouter } from "@quorate/client";
 import {
   type Abort,
@@ -158,12 +158,12 @@ export class Contest {
    * age alone gets a transaction past the claims of others.
    */
   async #awaitShared(
-    { cause, reason, suspects }: TryAbort,
+    { cause, fields, suspects }: TryAbort,
     shared: readonly MachineAccess[],
   ): Promise<MachineAccess[]> {
     const blocked = shared.filter((access) => suspects.some(({ span }) => span.end === access.span.end));
     if (cause !== "blocked" || blocked.length === 0) return [];
-    if (hasInnerReason(reason, "reserved")) this.#sharedReserved += 1;
+    if (fields?.innerReason === "reserved") this.#sharedReserved += 1;
     if (this.#sharedReserved > 1) return blocked;
     await this.claim.takeTurn(blocked, true);
     return [];

@@ -1,5 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
-import { type Code, QuorateError, readStoredReason } from "@quorate/base";
+import { type Code, decodeStoredFailure, type FailureFields, QuorateError } from "@quorate/base";
 import { KEYSPACE_MACHINE, parseRoutingKey } from "@quorate/kv";
 import type { Abort, MachineSpan } from "@quorate/keyed";
 import { refusedError } from "@quorate/machine";
@@ -18,8 +18,15 @@ const WORDS: Readonly<Record<string, string>> = {
 
 /** An abort as the client knows it. */
 export interface TryAbort extends Abort {
+  /** The decoded `reason`. Absent if the client itself has aborted. */
+  readonly fields?: FailureFields;
   /** The keys that may have caused it, the likeliest first. */
   readonly suspects: readonly MachineSpan[];
+}
+
+/** Decodes the text of an abort that a group has stored or sent. */
+export function decodeAbortFields({ cause, reason }: Abort): FailureFields {
+  return decodeStoredFailure(cause === "refused" ? "REFUSED" : cause, reason);
 }
 
 /** Whether other requests for the same keys have caused an abort that the client retries. */
@@ -29,23 +36,16 @@ export function isConflict({ cause }: Abort): boolean {
 
 /** Returns the error for an abort that another try would meet again. */
 export function abortError(abort: TryAbort): QuorateError {
-  const {
-    cause,
-    part,
-    reason,
-    suspects: [failed],
-  } = abort;
+  const { cause, part, fields } = abort;
+  const [failed] = abort.suspects;
   const room = failed?.machine === APP_MACHINE ? ` (${describeSpan(failed)})` : "";
-  if (cause === "refused")
-    return refusedError(reason, `Part ${part} of the transaction${room}`, {
-      outcome: "not-applied",
-      detail: { part },
-      reason: readStoredReason("REFUSED", reason),
-    });
+  const options = { outcome: "not-applied", reason: fields?.reason, innerReason: fields?.innerReason } as const;
+  if (fields?.refusal)
+    return refusedError(fields.refusal, `Part ${part} of the transaction${room}`, { ...options, detail: { part } });
   return new QuorateError(
     cause === "unmet" ? "REFUSED" : (cause as Code),
     `The transaction has aborted at part ${part}${room}, and nothing was applied: ${describe(abort)}`,
-    { outcome: "not-applied", detail: { part, reason }, reason: readStoredReason(cause, reason) },
+    { ...options, detail: { part, reason: abort.reason } },
   );
 }
 

@@ -12,7 +12,7 @@ import {
 import { machineNameOf, type PlannedCommand, type ReadCheck, type Span } from "@quorate/machine";
 import { intersect, MAIN_GROUP, positionOf, type RangeHint } from "@quorate/ranges";
 import type { Contest } from "./contest.ts";
-import type { TryAbort } from "./errors.ts";
+import { decodeAbortFields, type TryAbort } from "./errors.ts";
 
 /** What `decide` has besides the parts. */
 const OVERHEAD_BYTES = 256;
@@ -64,7 +64,12 @@ export async function tryCommit(contest: Contest, steps: readonly Step[], needsR
       for (const each of pieces)
         if (each.range.group === range.group) router.refused(machineOf(steps[each.step]!), each.range);
     return {
-      abort: { ...result.abort, part: step, suspects: listSuspects(result.abort, failed, steps, pieces) },
+      abort: {
+        ...result.abort,
+        part: step,
+        fields: decodeAbortFields(result.abort),
+        suspects: listSuspects(result.abort, failed, steps, pieces),
+      },
       span,
     };
   }

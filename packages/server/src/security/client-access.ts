@@ -1,5 +1,4 @@
 import { randomBytes } from "node:crypto";
-import { REASONS } from "@quorate/base";
 import { APP_MACHINE } from "@quorate/app";
 import type { ClientFrame } from "@quorate/client";
 import type { PassSigner } from "@quorate/cluster";
@@ -239,7 +238,7 @@ function describe(permission: Permission): string {
   switch (permission.role) {
     case "admin":
     case "plan-deploy":
-      return `this: ${REASONS["needs-admin"].words}`;
+      return "this: it needs the role admin";
     case "machine": {
       const use = permission.rooms();
       const machine = `the state machine "${permission.name}"`;

@@ -33,6 +33,7 @@ import {
   exact,
   extendedCodeOf,
   isFaultOfStatement,
+  NewRefusal,
   primaryCodeOf,
   Refusal,
   RESULT,
@@ -136,7 +137,8 @@ export class Executor {
   /** The position of an entry that has changed no data, and was passed while a draft was open. */
   #unsavedPosition: string | null = null;
 
-  /** @param native - a second connection, to any database. */
+  /** @param native - a second connection, to any database. */ #hasNewRefusal = false;
+
   constructor(db: Connection, native: Connection, slow: SlowCommands) {
     this.#slow = slow;
     this.#db = db;
@@ -159,6 +161,11 @@ export class Executor {
 
   setPosition(position: string): void {
     this.#own.setPosition.all(position);
+  }
+
+  /** Whether a `NewRefusal` has ended the last command that failed. */
+  get hasNewRefusal(): boolean {
+    return this.#hasNewRefusal;
   }
 
   get hasUsedZone(): boolean {
@@ -209,6 +216,7 @@ export class Executor {
       if (!isFaultOfStatement(error)) throw error;
       this.#observer?.failed?.(error as Error);
       this.#passFailed(value, position);
+      this.#hasNewRefusal = error instanceof NewRefusal;
       const { message } = error as Error;
       return command === null
         ? { error: message }
@@ -305,7 +313,7 @@ export class Executor {
       return outcome;
     } catch (error) {
       this.dropDraft();
-      throw error instanceof Conflict ? new Refusal(RANDOM_ROWID) : error;
+      throw error instanceof Conflict ? new NewRefusal(RANDOM_ROWID) : error;
     }
   }
 
@@ -376,7 +384,7 @@ export class Executor {
       let result = this.#tellFullDiskApart(attempt);
       const trace = this.#rowidTrace;
       if (trace !== "") result = attempt();
-      if (trace !== this.#rowidTrace) throw new Refusal(RANDOM_ROWID);
+      if (trace !== this.#rowidTrace) throw new NewRefusal(RANDOM_ROWID);
       this.#observer?.finished?.();
       if (!this.#isDryRun) this.#own.commit.all();
       return result;
@@ -438,7 +446,8 @@ export class Executor {
 
   #checkSchema(): void {
     const name = valueOf(this.#db, FIND_INTRUDER, CREATE_CALLS, ...OWN_TABLES);
-    if (name !== undefined) throw new Refusal(`${String(name)} is not allowed to use a table of Quorate`, RESULT.auth);
+    if (name !== undefined)
+      throw new NewRefusal(`${String(name)} is not allowed to use a table of Quorate`, RESULT.auth);
   }
 
   /** Serves stored logs. Any other value without a format fails here too, with an error that is part of the replay. */
@@ -473,7 +482,7 @@ export class Executor {
       values,
     )!;
     if (names.join() === EXPLAIN_COLUMNS)
-      throw new Refusal("EXPLAIN is not allowed in a call. Use a read", RESULT.auth);
+      throw new NewRefusal("EXPLAIN is not allowed in a call. Use a read", RESULT.auth);
     const [changes, lastInsertRowid] = this.#own.counters.get<[bigint, bigint]>()!;
     return [names, arrays, Number(changes), narrow(lastInsertRowid)];
   }

@@ -5,7 +5,7 @@
  * function then computes the result, on a second connection.
  */
 import { type Cipheriv, createCipheriv } from "node:crypto";
-import { type Connection, exact, Refusal, RESULT, type Statement } from "../driver.ts";
+import { type Connection, exact, NewRefusal, Refusal, RESULT, type Statement } from "../driver.ts";
 import type { SqlCommand, SqlValue } from "../types.ts";
 
 /** The index of the argument that has the time. */
@@ -114,7 +114,7 @@ export class CallFunctions {
 
   #requireCommand(what: string): SqlCommand {
     if (this.#command !== null) return this.#command;
-    throw new Refusal(`${what} is not allowed in a plain list of statements. Use replicateSqlite or sqlCommand`);
+    throw new NewRefusal(`${what} is not allowed in a plain list of statements. Use replicateSqlite or sqlCommand`);
   }
 }
 
@@ -124,7 +124,10 @@ export function impureWordsAt(name: DateFunction, index: number): RegExp {
 }
 
 function refuseLocal(name: string): never {
-  throw new Refusal(`${name}() is not allowed in a call, because replicas would differ. Use it in a read`, RESULT.auth);
+  throw new NewRefusal(
+    `${name}() is not allowed in a call, because replicas would differ. Use it in a read`,
+    RESULT.auth,
+  );
 }
 
 function textOf(value: SqlValue): string {

@@ -101,7 +101,7 @@ export class DatabaseFile {
       entries.map(({ value, position }) => {
         const result = this.#slow.timeCommand(position, () => this.#verifier!.apply(value, position, plan));
         this.position = position;
-        const reason = findChangedMeaning(value, result, executor.hasUsedZone);
+        const reason = findChangedMeaning(value, result, executor);
         if (reason !== null) this.suspicions.raise({ kind: "old-command", reason, position });
         return result;
       }),

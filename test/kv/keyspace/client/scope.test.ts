@@ -14,6 +14,7 @@ test("a refusal names the caller's key, whether a command or a part of a transac
   const detail = { refusal: "NOT_A_NUMBER", subject: "a", size: 0, limit: 0 };
   await assert.rejects(fourGroups().keyspace.increment("a"), { name: "KvError", detail });
   const reason = toReason({ code: "TOO_LARGE", subject: `${PREFIX}a`, size: 5, limit: 4 });
-  assert.deepEqual(refusalError(reason).detail, { refusal: "TOO_LARGE", subject: "a", size: 5, limit: 4 });
-  assert.equal(refusalError("some other reason").code, "REFUSED");
+  const errorFor = (text) => refusalError({ detail: { reason: text }, reason: null });
+  assert.deepEqual(errorFor(reason).detail, { refusal: "TOO_LARGE", subject: "a", size: 5, limit: 4 });
+  assert.equal(errorFor("some other reason").code, "REFUSED");
 });

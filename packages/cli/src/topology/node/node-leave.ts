@@ -1,5 +1,5 @@
-import { QuorateError, readNotedNodes } from "@quorate/base";
-import { type GroupState, type Note, showNote } from "@quorate/placement";
+import { QuorateError } from "@quorate/base";
+import { type GroupState, showNote } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 import {
   beginRemoval,
@@ -110,12 +110,8 @@ async function explain(
 ): Promise<string> {
   if (groups.length === 0) return "";
   const status = await readPlacementStatus(quorate, cluster, 0);
-  const note = status?.notes.find((each) => isAbout(each, node) && each.groups.some((group) => groups.includes(group)));
+  const note = status?.notes.find(
+    (each) => (each.node ?? node) === node && each.groups.some((group) => groups.includes(group)),
+  );
   return note === undefined ? "" : showNote(note);
-}
-
-/** Returns whether a note names this node, or no node at all. */
-function isAbout(note: Note, node: number): boolean {
-  const named = readNotedNodes(note);
-  return named.length === 0 || named.includes(node);
 }

@@ -1,4 +1,4 @@
-import { QuorateError, readStoredReason } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import { type Span, tenantPrefix } from "@quorate/ranges";
 import { KvEntry } from "../../client/entry.ts";
 import { toKvError } from "../../client/errors.ts";
@@ -132,10 +132,9 @@ export function unsupported(what: string, instead: string): QuorateError {
   });
 }
 
-/** Returns the error for the reason with which a keyspace has refused a part of a transaction. */
-export function refusalError(reason: string): QuorateError {
-  const refusal = parseReason(reason);
-  return refusal === null
-    ? new QuorateError("REFUSED", reason, { outcome: "not-applied", reason: readStoredReason("REFUSED", reason) })
-    : toKvError(refusal);
+/** Returns the error of a keyspace for the `REFUSED` error of a transaction over groups. */
+export function refusalError({ detail, reason }: QuorateError): QuorateError {
+  const text = `${detail["reason"]}`;
+  const refusal = parseReason(text);
+  return refusal === null ? new QuorateError("REFUSED", text, { outcome: "not-applied", reason }) : toKvError(refusal);
 }

@@ -1,5 +1,5 @@
 /** The commands that keyspaces have for logs. */
-import { INNER_WORDS } from "@quorate/base";
+import { STORED_WORDS } from "@quorate/base";
 import { refuse } from "@quorate/machine";
 import { covers, type Span, spanOfKey } from "@quorate/ranges";
 import {
@@ -149,7 +149,7 @@ export function checkUnwatched({ operation }: Unwatched): void {
 export function planAppend(store: Store, command: Append, revision: number): { puts: KvTransaction; end: number } {
   const { prefix, known, entries } = command;
   const [last] = entries.length === 0 ? [] : store.statesIn(spanOfAppend(command), "", true);
-  if (last === undefined && known > 0) refuse(`${INNER_WORDS["log-ends-earlier"]} ${known}`);
+  if (last === undefined && known > 0) refuse(`${STORED_WORDS["log-ends-earlier"]} ${known}`);
   const lastIndex = last === undefined ? 0 : indexOfEntryKey(last.key.slice(prefix.length));
   if (lastIndex === null) refuse("the keyspace of the log has a key that is not an entry");
   const lastRevision = last?.modRevision ?? 0;
@@ -185,7 +185,7 @@ function planReceipts(
 
 function planCursor(store: Store, { prefix, source, cursor, nextCursor }: AppendEffects): Put {
   const key = prefix + cursorKey(source);
-  if (decodeCursor(store.get(key)?.value) !== cursor) refuse(INNER_WORDS["cursor-moved"]);
+  if (decodeCursor(store.get(key)?.value) !== cursor) refuse(STORED_WORDS["cursor-moved"]);
   return { kind: "put", key, value: encodeMark(nextCursor), flags: 0, ttlMs: 0 };
 }
 

@@ -1,4 +1,4 @@
-import { hasInnerReason } from "@quorate/base";
+import { type QuorateError } from "@quorate/base";
 import type { Caller, CallOptions, PlannedCommand, Reply } from "@quorate/machine";
 import { covers, hasKey, KEYSPACE_MACHINE, type Span, spanOfKey } from "@quorate/ranges";
 import { type Delete, FLAG_KEYS_ONLY, type Put, type Result } from "../../machine/command.ts";
@@ -145,7 +145,7 @@ export class LogSender {
     const command: Append = { kind: "appendIf", prefix: new Scope(name, "").prefix, known, entries, ...UNCONDITIONAL };
     const needsFallback = (error: unknown): boolean => {
       if (isInactiveCommand(error)) this.#pause("appendIf");
-      else if (hasCode(error, "REFUSED") && hasInnerReason((error as Error).message, "log-ends-earlier")) forgetKnown();
+      else if (hasCode(error, "REFUSED") && (error as QuorateError).innerReason === "log-ends-earlier") forgetKnown();
       else return false;
       return true;
     };

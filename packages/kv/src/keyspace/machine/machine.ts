@@ -1,4 +1,4 @@
-import { asKnobs, INNER_WORDS } from "@quorate/base";
+import { asKnobs, STORED_WORDS } from "@quorate/base";
 import {
   type CheckedPosition,
   type At,
@@ -170,7 +170,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   #planAppend(command: Append, at: At): ReturnType<typeof planAppend> {
     // The source may be frozen already, so the backup could have an entry without its cause (rule 74).
     if (command.kind === "appendEffects" && (this.#context.ranges?.pauses?.size ?? 0) > 0)
-      notReady(INNER_WORDS["backup-pause"]);
+      notReady(STORED_WORDS["backup-pause"]);
     return planAppend(this.#store, command, at.revision);
   }
 

@@ -1,4 +1,4 @@
-import { hasInnerReason, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { covers, type Span } from "@quorate/ranges";
 import { toKeyRange } from "../../client/entry.ts";
@@ -47,7 +47,7 @@ export class RecordSender {
       return reply === null ? "declined" : "written";
     } catch (error) {
       if (!isInactiveCommand(error) && !hasCode(error, "REFUSED", "TOO_LARGE", "DENIED")) throw error;
-      return hasInnerReason((error as QuorateError).message, "needs-transaction") ? "unprepared" : "declined";
+      return (error as QuorateError).innerReason === "needs-transaction" ? "unprepared" : "declined";
     }
   }
 

@@ -1,9 +1,9 @@
 /** What replicas and clients say about records. Logs store these texts, so they must never change. */
-import { INNER_WORDS, REASONS } from "@quorate/base";
+import { STORED_WORDS } from "@quorate/base";
 import { type IndexShape, keyOfRecord } from "./layout.ts";
 
 /** The layout of the tenant is missing, or is not what the writer's definition needs. */
-export const NEEDS_TRANSACTION: string = INNER_WORDS["needs-transaction"];
+export const NEEDS_TRANSACTION: string = STORED_WORDS["needs-transaction"];
 
 /** Begins each message. `recordKey` is empty unless it is about one record. */
 export function namePlace(table: string, tenant: string, recordKey: string): string {
@@ -17,5 +17,5 @@ export function showKey(recordKey: string): string {
 }
 
 export function describeDuplicate({ fields }: IndexShape, otherRecordKey: string): string {
-  return `${REASONS["not-unique"].words}: the record ${showKey(otherRecordKey)} has the same ${fields.join(" and ")}`;
+  return `${STORED_WORDS["not-unique"]}: the record ${showKey(otherRecordKey)} has the same ${fields.join(" and ")}`;
 }

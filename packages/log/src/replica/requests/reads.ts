@@ -1,4 +1,4 @@
-import { IdMap, QuorateError, reasonOf } from "@quorate/base";
+import { IdMap, QuorateError, reasonOf, refusalOf, refusalTextIn, splitRefusal } from "@quorate/base";
 import {
   type Composite,
   findUnreadiness,
@@ -7,6 +7,7 @@ import {
   notReadyError,
   Reader,
   type ReadLevel,
+  refusedQueryError,
   type Reply,
   ROWS_MISSING,
 } from "@quorate/machine";
@@ -393,7 +394,11 @@ function callerOf(query: Uint8Array): string {
  * changes no state.
  */
 export function queryError(machine: string, thrown: unknown): QuorateError {
-  if (thrown instanceof QuorateError) return thrown;
+  if (thrown instanceof QuorateError) {
+    // A machine's file may import the package of 0.9.0, or make this error itself.
+    const lacksFields = thrown.code === "REFUSED" && refusalOf(thrown) === null;
+    return lacksFields ? refusedQueryError(splitRefusal(refusalTextIn(thrown.message))) : thrown;
+  }
   const lack = findUnreadiness(thrown);
   if (lack !== null) return notReadyError(lack, { machine });
   const words = `state machine "${machine}" threw an error for this query: ${reasonOf(thrown)}`;

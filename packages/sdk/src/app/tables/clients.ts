@@ -1,6 +1,6 @@
 /** The clients of tables. A table is stored in the tenants of a keyspace, so it needs no deploy. */
 import { checksNothing } from "@quorate/app";
-import { argument, isRefusedAsTooLarge, QuorateError, refuseIdempotencyKey } from "@quorate/base";
+import { argument, QuorateError, refuseIdempotencyKey } from "@quorate/base";
 import { isKeptUp, namePlace, NO_VALUE, type RecordCommand, type Row, type Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions } from "@quorate/machine";
 import { tenantPrefix } from "@quorate/ranges";
@@ -155,7 +155,7 @@ function directHandle(tenant: Tenant): Handle<Promise<void>> {
     async write(recordKey, write, run) {
       const writeSlowly = (): Promise<void> =>
         inTransaction(run).catch((error: unknown) => {
-          if (error instanceof QuorateError && (error.code === "TOO_LARGE" || isRefusedAsTooLarge(error)))
+          if (error instanceof QuorateError && (error.code === "TOO_LARGE" || error.innerReason === "part-too-large"))
             error.message = `${namePlace(table.name, keyspace.tenant, recordKey)}: ${error.message}`;
           throw error;
         });

@@ -1,6 +1,6 @@
 /** Converts between the records of a program and stored ones, by the schema and the migrations of its definition. */
 import { checksNothing, isPlainObject, MISSING, validate } from "@quorate/app";
-import { argument, decodeCbor, encodeCbor, REASONS, reasonOf, sameBytes, tooManyValues } from "@quorate/base";
+import { argument, decodeCbor, encodeCbor, reasonOf, sameBytes, tooManyValues } from "@quorate/base";
 import {
   countExcessValues,
   decodeRecord,
@@ -233,7 +233,7 @@ export function requireValidMigrated(tenant: Place, recordKey: string, row: Row)
 }
 
 function badRecord(tenant: Place, recordKey: string, why: string): Error {
-  return tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED", "bad-record");
+  return tableError(tenant, recordKey, `what is stored cannot be read: ${why}`, "REFUSED", "bad-record");
 }
 
 /** A schema has no list of its defaults, so this looks at what it adds. */

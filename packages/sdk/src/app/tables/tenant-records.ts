@@ -1,4 +1,3 @@
-import { REASONS } from "@quorate/base";
 import {
   decodeRecord,
   describeDuplicate,
@@ -118,7 +117,7 @@ export class TenantRecords {
   insert({ recordKey, bytes }: Checked): void {
     this.#write(recordKey, (before) => {
       if (before === null) return bytes;
-      throw tableError(this.tenant, recordKey, REASONS["record-exists"].words, "REFUSED", "record-exists");
+      throw tableError(this.tenant, recordKey, "a record with this key exists already", "REFUSED", "record-exists");
     });
   }
 
@@ -126,7 +125,7 @@ export class TenantRecords {
     const { tenant } = this;
     this.#write(recordKey, (before) => {
       if (before === null)
-        throw tableError(tenant, recordKey, REASONS["record-missing"].words, "REFUSED", "record-missing");
+        throw tableError(tenant, recordKey, "there is no record with this key", "REFUSED", "record-missing");
       return applyChanges(tenant, recordKey, readRecord(tenant, recordKey, before).shown, changes);
     });
   }

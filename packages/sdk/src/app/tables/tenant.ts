@@ -1,6 +1,6 @@
 /** One tenant as a definition sees it, and the errors about it. */
 import type { TableDefinition } from "@quorate/app";
-import { type Code, Knob, QuorateError, type Reason, REASONS } from "@quorate/base";
+import { type Code, Knob, QuorateError, type Reason } from "@quorate/base";
 import {
   BadField,
   decodeLayout,
@@ -93,7 +93,7 @@ export async function readLayout(tenant: Place, reader: Reader): Promise<Layout 
   const entry = (await reader.range(LAYOUT_RANGE)).entries.find(({ key }) => key === LAYOUT_KEY);
   const layout = entry === undefined ? null : decodeLayout(entry.value);
   if (entry === undefined || layout !== null) return layout;
-  const what = `${REASONS["bad-record"].words}: its list of indexes was overwritten. Run: quorate table repair`;
+  const what = "what is stored cannot be read: its list of indexes was overwritten. Run: quorate table repair";
   throw tableError(tenant, "", what, "REFUSED", "bad-record");
 }
 

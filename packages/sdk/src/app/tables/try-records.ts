@@ -1,5 +1,5 @@
 /** Tries a definition on the stored records of a tenant. It writes nothing, and its scans are not snapshots. */
-import { crc32c, QuorateError, REASONS } from "@quorate/base";
+import { crc32c, QuorateError } from "@quorate/base";
 import {
   decodeRecord,
   describeDuplicate,
@@ -97,7 +97,7 @@ function convert(tenant: Place, recordKey: string, bytes: Uint8Array): Row {
   const converted = encodeChecked(tenant, recordKey, shown);
   if (converted.length > KV_LIMITS.valueBytesMax) {
     const why = `it would have ${converted.length} bytes, and ${KV_LIMITS.valueBytesMax} are allowed`;
-    throw tableError(tenant, recordKey, `${REASONS["bad-record"].words}: ${why}`, "REFUSED", "bad-record");
+    throw tableError(tenant, recordKey, `what is stored cannot be read: ${why}`, "REFUSED", "bad-record");
   }
   if (!isMigrated) requireValidMigrated(tenant, recordKey, shown);
   return decodeRecord(converted)!.row;
