@@ -151,8 +151,7 @@ function createRequest(
 ): Extract<CommitRequest, { kind: "commit" }> {
   const byGroup = new Map<number, Part[]>();
   for (const [index, { step, range, span }] of pieces.entries()) {
-    if (!byGroup.has(range.group)) byGroup.set(range.group, []);
-    byGroup.get(range.group)!.push(toPart(steps[step]!, index, span));
+    byGroup.getOrInsert(range.group, []).push(toPart(steps[step]!, index, span));
   }
   const groups = [...byGroup].sort(([one], [other]) => one - other).map(([group, parts]) => ({ group, parts }));
   const shared = pieces.filter(({ step }) => isShared(steps[step]!));

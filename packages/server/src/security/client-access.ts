@@ -106,8 +106,7 @@ export class ClientAccess implements Access {
     // Every admitted client may open sessions, and a cluster can have only a limited number of
     // sessions. So a token that only allows reading metrics does not admit a client.
     if (!allowsRequests(token)) return `token "${token.name}" allows reading the metrics alone`;
-    const quota = this.#quotas.get(hash) ?? new SessionQuota(this.#countNodes);
-    this.#quotas.set(hash, quota);
+    const quota = this.#quotas.getOrInsertComputed(hash, () => new SessionQuota(this.#countNodes));
     return {
       isAdmin: token.admin,
       isCurrent: () => this.#tokens.get(hash) === token,

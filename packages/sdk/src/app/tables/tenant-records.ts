@@ -90,8 +90,7 @@ export class TenantRecords {
   }
 
   async storedBytesOf(key: string): Promise<Bytes> {
-    if (!this.#stored.has(key)) this.#stored.set(key, this.reader.get(key));
-    return (await this.#stored.get(key))?.value ?? null;
+    return (await this.#stored.getOrInsertComputed(key, () => this.reader.get(key)))?.value ?? null;
   }
 
   noteStored(entries: readonly KvEntry[]): void {
