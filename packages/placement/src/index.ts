@@ -9,7 +9,7 @@ export {
   type ControllerOptions,
   PlacementController,
 } from "./controller/controller.ts";
-export { type AskNode, type CatalogClient, readView, TOPICS, WITH_NEW_FIELDS } from "./controller/read-cluster.ts";
+export { type AskNode, type CatalogClient, readView, TOPICS, NO_CONTENT } from "./controller/read-cluster.ts";
 export { addHealth, askHealth } from "./controller/read-health.ts";
 export { readFindingsFor, readStandbyReports } from "./controller/read-findings.ts";
 export { readSiteStatus, readStandbyStatus } from "./controller/read-sites.ts";

@@ -5,12 +5,12 @@
 import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import type { ReplicaReport } from "@quorate/client";
-import { nameGroups, nodeReportCodec, TOPICS } from "@quorate/placement";
+import { nameGroups, nodeReportCodec, TOPICS, NO_CONTENT } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
 import { unlessBug } from "../runtime/bugs.ts";
-import { STANDBY_TOPICS, surveyCodec, WITH_OPENED } from "../standby/messages.ts";
+import { STANDBY_TOPICS, surveyCodec } from "../standby/messages.ts";
 
 const CATALOG_TIMEOUT_MS = 1_000;
 
@@ -66,7 +66,7 @@ function pathOf({ node, folder }: OldCopy): string {
 async function readJoinedTimeline({ client }: Quorate, nodes: readonly ReplicaReport[]): Promise<number> {
   const ask = createAskNode(client);
   const answers = await Promise.allSettled(
-    nodes.map(async ({ node }) => surveyCodec.decode(await ask(node, STANDBY_TOPICS.survey, WITH_OPENED))),
+    nodes.map(async ({ node }) => surveyCodec.decode(await ask(node, STANDBY_TOPICS.survey, NO_CONTENT))),
   );
   const surveys = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
   if (surveys.some(({ pausedFor, opened }) => pausedFor !== null || opened !== null)) return 0;
@@ -84,7 +84,7 @@ async function findUncopiedGroups(
 ): Promise<readonly number[]> {
   const ask = createAskNode(quorate.client);
   const answers = await Promise.allSettled(
-    nodes.map(async ({ node }) => nodeReportCodec.decode(await ask(node, TOPICS.report, new Uint8Array(0)))),
+    nodes.map(async ({ node }) => nodeReportCodec.decode(await ask(node, TOPICS.report, NO_CONTENT))),
   );
   const copied = answers
     .flatMap((answer) => (answer.status === "fulfilled" ? answer.value.groups : []))

@@ -6,10 +6,11 @@
  */
 import { addressesOfArbiter } from "@quorate/catalog";
 import { isSameTimeline } from "@quorate/log";
+import { NO_CONTENT } from "@quorate/placement";
 import { unlessBug } from "../runtime/bugs.ts";
 import { withTimeline } from "./arbiter.ts";
 import type { StandbyContext } from "./context.ts";
-import { type ArbiterRecord, type Decision, STANDBY_TOPICS, surveyCodec, timelineOf, WITH_OPENED } from "./messages.ts";
+import { type ArbiterRecord, type Decision, STANDBY_TOPICS, surveyCodec, timelineOf } from "./messages.ts";
 
 /**
  * - `granted`: the replacement may open.
@@ -73,7 +74,7 @@ export function explainOvertaken(site: string): string {
 /** One claim counts for all participants. A first leader needs them all, also one that cannot reach the arbiter. */
 async function isOpenElsewhere({ node: self, ask }: StandbyContext, decision: Decision): Promise<boolean> {
   const hasOpened = async (node: number): Promise<boolean> => {
-    const answer = await ask(node, STANDBY_TOPICS.survey, WITH_OPENED).catch(unlessBug);
+    const answer = await ask(node, STANDBY_TOPICS.survey, NO_CONTENT).catch(unlessBug);
     if (answer instanceof Error) return false;
     const { timeline, pausedFor } = surveyCodec.decode(answer);
     return pausedFor === null && isSameTimeline(timeline, timelineOf(decision));

@@ -20,6 +20,7 @@ import { pause } from "@quorate/client";
 import { isSameTimeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { NO_CONTENT } from "@quorate/placement";
 import { explainOvertaken, judgeClaim } from "./claim.ts";
 import { refusal, type StandbyContext } from "./context.ts";
 import { findOldestTimeline, listEarlier } from "./earlier-failovers.ts";
@@ -34,7 +35,6 @@ import {
   surveyCodec,
   type TimelineId,
   timelineOf,
-  WITH_OPENED,
 } from "./messages.ts";
 import { canContinue, type NodeFailover } from "./node-failover.ts";
 
@@ -207,7 +207,7 @@ async function surveySite(context: StandbyContext, failover: NodeFailover): Prom
   const answers = await Promise.allSettled(
     nodes.map(async (disk) => {
       if (disk.node === context.node) return failover.survey();
-      const survey = surveyCodec.decode(await context.ask(disk.node, STANDBY_TOPICS.survey, WITH_OPENED));
+      const survey = surveyCodec.decode(await context.ask(disk.node, STANDBY_TOPICS.survey, NO_CONTENT));
       if (!isSameDisk(survey.holdings, disk)) throw refusal(`node ${disk.node} has another disk`);
       return survey;
     }),

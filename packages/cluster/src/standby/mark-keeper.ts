@@ -1,7 +1,7 @@
 import { addressesOfArbiter } from "@quorate/catalog";
 import { isSameTimeline, type Replica } from "@quorate/log";
 import { standbyReplicasOf, type StandbyProgress, type StandbyTerms } from "@quorate/paxos";
-import { type StandbyGroupReport, standbyReportCodec, TOPICS, WITH_NEW_FIELDS } from "@quorate/placement";
+import { type StandbyGroupReport, standbyReportCodec, TOPICS, NO_CONTENT } from "@quorate/placement";
 import { unlessBug } from "../runtime/bugs.ts";
 import type { Duty } from "../runtime/duty.ts";
 import { compareMarks, withMarks } from "./arbiter.ts";
@@ -142,7 +142,7 @@ export class MarkKeeper {
     const { node: self, main, ask } = this.#context;
     const others = main.state().membership.members.voters.filter(({ node }) => node !== self);
     const answers = await Promise.allSettled(
-      others.map(async ({ node }) => standbyReportCodec.decode(await ask(node, TOPICS.standby, WITH_NEW_FIELDS))),
+      others.map(async ({ node }) => standbyReportCodec.decode(await ask(node, TOPICS.standby, NO_CONTENT))),
     );
     const lender = answers.find((answer) => answer.status === "fulfilled" && answer.value.mayFallBack);
     if (lender?.status !== "fulfilled" || this.#context.signal.aborted) return;

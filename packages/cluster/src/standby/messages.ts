@@ -27,7 +27,7 @@ import { membersField, membershipField } from "@quorate/placement";
 /**
  * The topics of the node requests for a standby site, besides `TOPICS.standby` of the placement:
  *
- * - `survey`: what the node could contribute to a failover (`surveyCodec`). The request is `WITH_OPENED`.
+ * - `survey`: what the node could contribute to a failover (`surveyCodec`).
  * - `detach`: makes the node take part in a failover (`decisionCodec`, `detachedCodec`).
  * - `failover`: lets the node decide on a failover to its site (`failoverCodecs`).
  * - `fallBack`: allows the node to continue without the standby (`forceCodec`).
@@ -43,9 +43,6 @@ export const STANDBY_TOPICS = {
   rejoin: "rejoin",
   tryArbiter: "try-arbiter",
 } as const;
-
-/** The content of a request `survey`. Without it, a node of 0.8.0 leaves out `Survey.opened`. */
-export const WITH_OPENED: Uint8Array = Uint8Array.of(1);
 
 export interface TimelineId {
   readonly number: number;

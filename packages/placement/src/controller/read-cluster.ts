@@ -5,10 +5,8 @@ import { REPLICAS } from "../limits.ts";
 import { nodeReportCodec } from "../messages/node-report.ts";
 import type { NodeReport, View, ViewedNode } from "../view.ts";
 
-const EMPTY: Uint8Array = new Uint8Array(0);
-
-/** The content of a request `standby` or `health`. Without it, a node of 0.8.0 leaves out the last field of the answer. */
-export const WITH_NEW_FIELDS: Uint8Array = Uint8Array.of(1);
+/** The content of a request whose topic says everything. */
+export const NO_CONTENT: Uint8Array = new Uint8Array(0);
 
 /**
  * The topics of the node requests of this package:
@@ -71,7 +69,7 @@ export async function readView(
 
 async function askReport(ask: AskNode, node: number): Promise<NodeReport | null> {
   try {
-    return nodeReportCodec.decode(await ask(node, TOPICS.report, EMPTY));
+    return nodeReportCodec.decode(await ask(node, TOPICS.report, NO_CONTENT));
   } catch {
     return null;
   }

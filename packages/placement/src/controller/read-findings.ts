@@ -8,7 +8,7 @@ import { roundTripCodecs } from "../messages/round-trips.ts";
 import { type StandbyReport, standbyReportCodec } from "../messages/standby-report.ts";
 import { Links } from "../sites/links.ts";
 import type { View } from "../view.ts";
-import { type AskNode, TOPICS, WITH_NEW_FIELDS } from "./read-cluster.ts";
+import { type AskNode, TOPICS, NO_CONTENT } from "./read-cluster.ts";
 
 /** Returns `Findings.withoutArbiter` for the nodes of the catalog. */
 export type ProbeArbiter = (catalog: CatalogState, ask: AskNode) => Promise<readonly number[]>;
@@ -28,7 +28,7 @@ export async function readFindings(
 ): Promise<Required<Findings>> {
   const nodes = presentNodesOf(catalog);
   const [health, links, standbyReports, withoutArbiter = []] = await Promise.all([
-    collect(nodes, healthReportCodec, (node) => ask(node, TOPICS.health, WITH_NEW_FIELDS)),
+    collect(nodes, healthReportCodec, (node) => ask(node, TOPICS.health, NO_CONTENT)),
     readLinks(nodes, linked, ask),
     readStandbyReports(catalog.standby === undefined ? [] : nodes, ask),
     probeArbiter?.(catalog, ask),
@@ -62,7 +62,7 @@ export function readStandbyReports(
   nodes: readonly number[],
   ask: AskNode,
 ): Promise<ReadonlyMap<number, StandbyReport>> {
-  return collect(nodes, standbyReportCodec, (node) => ask(node, TOPICS.standby, WITH_NEW_FIELDS));
+  return collect(nodes, standbyReportCodec, (node) => ask(node, TOPICS.standby, NO_CONTENT));
 }
 
 async function readLinks(nodes: readonly number[], linked: NodeSets, ask: AskNode): Promise<Links> {

@@ -1,12 +1,12 @@
 import { QuorateError } from "@quorate/base";
 import { healthReportCodec } from "../messages/node-health.ts";
 import type { HealthReport, View, ViewedNode } from "../view.ts";
-import { type AskNode, TOPICS, WITH_NEW_FIELDS } from "./read-cluster.ts";
+import { type AskNode, TOPICS, NO_CONTENT } from "./read-cluster.ts";
 
 /** Returns null if the node does not answer. */
 export async function askHealth(ask: AskNode, node: number): Promise<HealthReport | null> {
   try {
-    return healthReportCodec.decode(await ask(node, TOPICS.health, WITH_NEW_FIELDS));
+    return healthReportCodec.decode(await ask(node, TOPICS.health, NO_CONTENT));
   } catch (error) {
     if (error instanceof QuorateError) return null;
     throw error;
