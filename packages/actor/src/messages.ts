@@ -83,8 +83,7 @@ export const requestCodec: Codec<CallRequest> = cbor((value) => {
     waitMs: expectCount(fields.waitMs),
     message: expectBytes(fields.message, VALUE_BYTES_MAX),
     ...(fields.unreachable === undefined ? {} : { unreachable: expectText(fields.unreachable, URL_LENGTH_MAX) }),
-    // The probes of 0.8.0 leave it out.
-    prefers: expectText(fields.prefers ?? "", URL_LENGTH_MAX),
+    prefers: expectText(fields.prefers, URL_LENGTH_MAX),
     ...(fields.clusterId === undefined ? {} : { clusterId: expectCount(fields.clusterId) }),
     ...(fields.pass === undefined ? {} : { pass: expectText(fields.pass, PASS_LENGTH_MAX) }),
   };
