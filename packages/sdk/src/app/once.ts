@@ -2,9 +2,9 @@
  * Implements the options `idempotencyKey` and `request` of `transact`.
  *
  * Invariants:
- * - The key holds only the result, which is all that a client of 0.8.0 reads or writes.
+ * - The key holds only the result.
  * - The digest of the request has a key of its own. It is written in the same transaction, with the same lifetime.
- * - A result without a digest matches every request.
+ * - A result without a digest, as stored before 0.9.0, matches every request.
  */
 import { decodeCbor, encodeCbor, reasonOf, refusalFields, sameBytes } from "@quorate/base";
 import type { KeyspaceInTransaction } from "@quorate/kv";
