@@ -53,19 +53,6 @@ test("a new connection inherits nothing from the last one", () => {
   assert.deepEqual([link.isOpen, link.isBusy, link.requireIntroduction()], [true, false, false]);
 });
 
-test("a call is patient only on a connection whose node has announced that", () => {
-  const { link, open } = setUp();
-  const sendPatientCall = (connection): boolean => {
-    const call = { kind: "call", machine: "lock", command: new Uint8Array(), isPatient: true };
-    link.ask((id) => ({ ...call, id }), { received: () => undefined, lost: () => undefined });
-    return connection.frames.at(-1).isPatient;
-  };
-  const first = open().tell({ kind: "leaders", leaders: [], features: ["patient-calls"] });
-  assert.equal(sendPatientCall(first), true);
-  first.end();
-  assert.equal(sendPatientCall(open().report({ 1: 1 })), false);
-});
-
 for (const end of ["close", "fail", "leave"]) {
   test(`after ${end}, late events of the connection are ignored`, () => {
     const { link, told, open, ask } = setUp();

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { decodeTuple } from "@quorate/base";
 import { CloseCode, dialOver } from "@quorate/net";
 import { decodeClientFrames, decodeClientHello, encodeServerFrames, encodeServerHello } from "@quorate/net/codec";
-import { ClientTag, NODE_FEATURES } from "../../packages/net/src/codec/tags.ts";
+import { ClientTag } from "../../packages/net/src/codec/tags.ts";
 import { TestClock } from "../test-clock.ts";
 import { frameOf, GARBAGE, openInto } from "./scripted-socket.ts";
 
@@ -38,22 +38,16 @@ test("frames wait for the node's hello, and close sends those that are left", ()
   );
 });
 
-test("calls share an item only after the node has announced that it knows it", async () => {
-  for (const { announcement, tags } of [
-    { announcement: {}, tags: [ClientTag.call, ClientTag.call] },
-    { announcement: { features: ["of-a-later-release"] }, tags: [ClientTag.call, ClientTag.call] },
-    { announcement: { features: NODE_FEATURES }, tags: [ClientTag.calls] },
-  ]) {
-    const { clock, socket, connection } = setUp();
-    socket.receive(HELLO).receive(encodeServerFrames([{ kind: "leaders", leaders: [], ...announcement }]));
-    for (const id of [1, 2]) connection.send(frameOf("call", id, { number: id }));
-    await clock.settle();
-    const [, ...items] = decodeTuple(socket.sent.at(-1)) as number[][];
-    assert.deepEqual(
-      items.map(([tag]) => tag),
-      tags,
-    );
-  }
+test("the calls of one turn share an item", async () => {
+  const { clock, socket, connection } = setUp();
+  socket.receive(HELLO);
+  for (const id of [1, 2]) connection.send(frameOf("call", id, { number: id }));
+  await clock.settle();
+  const [, ...items] = decodeTuple(socket.sent.at(-1)) as number[][];
+  assert.deepEqual(
+    items.map(([tag]) => tag),
+    [ClientTag.calls],
+  );
 });
 
 test("a connection that the client has closed says no hello, and delivers nothing more", () => {

@@ -27,13 +27,6 @@ export const GROUPED_CALLS: readonly Removal[] = [
     test: GROUP_TEST,
   },
   {
-    without: "calls are grouped for a node that has not announced it",
-    file: "packages/net/src/dial-websocket.ts",
-    anchor: "encodeClientFrames(frames, this.#groupsCalls)",
-    replacement: "encodeClientFrames(frames, true)",
-    test: "test/net/dialled-connection.test.ts",
-  },
-  {
     without: "calls of different sessions share an item",
     file: "packages/net/src/codec/grouped-calls.ts",
     anchor: "    frame.session === first.session &&\n",

@@ -13,7 +13,7 @@
  */
 export * from "./index.ts";
 export type { GroupMap, KeyRange, PositionRange } from "@quorate/ranges";
-export { DIRECT_ROUTE, PATIENT_CALLS } from "./connections/dial.ts";
+export { DIRECT_ROUTE } from "./connections/dial.ts";
 export { CLIENT_LIMITS, SESSION_TTL_MS } from "./limits.ts";
 export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";

@@ -15,7 +15,6 @@ import {
   encodeClientFrames,
   encodeClientHello,
 } from "./codec/client-frame.ts";
-import { GROUPED_CALLS } from "./codec/tags.ts";
 import { CloseCode, toRefusal } from "./handshake.ts";
 import { countRequestBytes } from "./request-bytes.ts";
 import { createTurnWriter, TURN_MESSAGE_BYTES_MAX, type TurnWriter } from "./turn-writer.ts";
@@ -73,7 +72,6 @@ class DialledConnection implements Connection {
   #framesBeforeOpen: ClientFrame[] = [];
   /** Null until the replica's hello has arrived. */
   #writer: TurnWriter<ClientFrame> | null = null;
-  #groupsCalls = false;
   #isEnded = false;
   #cancelHelloTimeout: () => void = () => undefined;
 
@@ -150,7 +148,6 @@ class DialledConnection implements Connection {
   #receiveFrames(frames: readonly ServerFrame[]): void {
     for (const frame of frames) {
       if (this.#isEnded) return;
-      if (frame.kind === "leaders") this.#groupsCalls = frame.features?.includes(GROUPED_CALLS) === true;
       this.#events.received(frame);
     }
   }
@@ -177,7 +174,7 @@ class DialledConnection implements Connection {
     this.#writer = createTurnWriter<ClientFrame>({
       clock,
       socket,
-      encode: (frames) => encodeClientFrames(frames, this.#groupsCalls),
+      encode: encodeClientFrames,
       messageBytesMax: TURN_MESSAGE_BYTES_MAX,
       // The client itself limits what it sends. On a new connection, it would have to send the same
       // calls again.

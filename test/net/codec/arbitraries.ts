@@ -333,7 +333,6 @@ export const serverFrames: Readonly<Record<ServerFrame["kind"], fc.Arbitrary<Ser
     record({
       kind: fc.constant("leaders"),
       leaders: fc.constant([]),
-      features: fc.array(fc.constantFrom("calls", "of-a-later-release")),
       sites: record({ nodes: fc.array(fc.array(node)), upToDate: fc.array(group) }),
     }),
   ),

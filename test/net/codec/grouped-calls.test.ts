@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeTuple } from "@quorate/base";
-import { decodeClientFrames, encodeClientFrames } from "@quorate/net/codec";
+import { decodeClientFrames, encodeClientFrames, encodeServerFrames } from "@quorate/net/codec";
 import * as fc from "fast-check";
 import { encodeFrame } from "../../../packages/net/src/codec/check.ts";
 import { GROUPED_CALLS_MAX } from "../../../packages/net/src/codec/grouped-calls.ts";
-import { ClientTag } from "../../../packages/net/src/codec/tags.ts";
+import { ClientTag, ServerTag } from "../../../packages/net/src/codec/tags.ts";
 import { frameOf } from "../scripted-socket.ts";
 
 const NO_BYTES = new Uint8Array(0);
@@ -36,9 +36,14 @@ const DIFFERENCES = [
 
 test("consecutive calls travel as one item, and a lone call as before", () => {
   const frames = [call(1), call(2), call(3), { kind: "ping", id: 4 }, call(5)];
-  const message = encodeClientFrames(frames, true);
+  const message = encodeClientFrames(frames);
   assert.deepEqual(listTags(message), [ClientTag.calls, ClientTag.ping, ClientTag.call]);
   assert.deepEqual(decodeClientFrames(message), frames);
+});
+
+test("a node names the features without which a client of 0.9.0 sends neither grouped nor patient calls", () => {
+  const [, features] = decodeTuple(encodeServerFrames([{ kind: "leaders", leaders: [] }])) as unknown[];
+  assert.deepEqual(features, [ServerTag.features, 0, ["grouped-calls", "patient-calls"]]);
 });
 
 test("each call keeps its fields and its place, whatever its neighbours are", async () => {
@@ -46,7 +51,7 @@ test("each call keeps its fields and its place, whatever its neighbours are", as
   await fc.assert(
     fc.property(fc.array(fields, { maxLength: 8 }), (all) => {
       const frames = all.map((each, index) => call(index + 1, each));
-      assert.deepEqual(decodeClientFrames(encodeClientFrames(frames, true)), frames);
+      assert.deepEqual(decodeClientFrames(encodeClientFrames(frames)), frames);
     }),
     { examples: DIFFERENCES.flatMap((each) => [[[{}, each]], [[each, {}]], [[each, each]]]) },
   );
@@ -54,7 +59,7 @@ test("each call keeps its fields and its place, whatever its neighbours are", as
 
 test("the calls beyond the limit of a message travel singly", () => {
   const frames = Array.from({ length: GROUPED_CALLS_MAX + 2 }, (_, index) => call(index + 1, { session: index >> 10 }));
-  const message = encodeClientFrames(frames, true);
+  const message = encodeClientFrames(frames);
   assert.deepEqual(listTags(message).slice(-3), [ClientTag.calls, ClientTag.call, ClientTag.call]);
   assert.deepEqual(decodeClientFrames(message), frames);
 });

@@ -141,12 +141,7 @@ function clientFrames(): readonly Uint8Array[] {
   ];
   const puts = [14, 15, 16].map((id) => call(id, KV_NAME, command.encode(put)));
   const single = frames.map((frame) => encodeClientFrames([frame]));
-  return [
-    ...single,
-    encodeClientFrames(frames),
-    encodeClientFrames(puts, true),
-    encodeClientFrames([...frames, ...puts], true),
-  ];
+  return [...single, encodeClientFrames(frames), encodeClientFrames(puts), encodeClientFrames([...frames, ...puts])];
 }
 
 /** Frames as a node sends them to another one. */

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { CloseCode, NET_LIMITS } from "@quorate/net";
-import { NODE_FEATURES } from "../../../packages/net/src/codec/tags.ts";
 import { frameOf, GARBAGE, ignore, PromptReplica, ScriptedClient, scriptedPort } from "../scripted-socket.ts";
 
 const replyOf = (size = 0) => ({ bytes: new Uint8Array(size), revision: 1, logTimeMs: 0 });
@@ -346,7 +345,7 @@ test("by default, the status has the numbers and texts of the replica, or says t
     const client = accept().hello().say(frameOf("status", 1));
     await clock.settle();
     assert.deepEqual(client.take(), [
-      { kind: "leaders", features: NODE_FEATURES, leaders: [] },
+      { kind: "leaders", leaders: [] },
       { kind: "status", id: 1, status },
     ]);
   }

@@ -236,7 +236,7 @@ test("the rights are checked for each of the calls that share an item", () => {
   grant(1);
   takeIds();
   const calls = [2, 3, 4].map((id) => frameOf("call", id, { session: 4, number: id, command: Uint8Array.of(id) }));
-  client.receive(encodeClientFrames(calls, true));
+  client.receive(encodeClientFrames(calls));
   assert.deepEqual(takeIds(), ["2 4"]);
   assert.deepEqual(
     client.take().map(({ id, code }) => [id, code]),

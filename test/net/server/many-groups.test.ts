@@ -3,7 +3,6 @@ import { test } from "node:test";
 import type { CallFrame, ClientFrame, ServerFrame, WatchFrame } from "@quorate/client";
 import { type ClientPort, createClientPort } from "@quorate/net";
 import { decodeServerFrames, encodeClientFrames, encodeClientHello } from "@quorate/net/codec";
-import { NODE_FEATURES } from "../../../packages/net/src/codec/tags.ts";
 import { TestClock } from "../../test-clock.ts";
 import { FakeReplica, type QuorateError } from "../sockets.ts";
 
@@ -181,10 +180,9 @@ test("clients get the leaders of all groups, and again within a second when one 
   ports.leaders.set(5, 3);
   await ports.clock.pass(3000);
   assert.deepEqual(ports.received, [
-    { kind: "leaders", features: NODE_FEATURES, leaders: [] },
+    { kind: "leaders", leaders: [] },
     {
       kind: "leaders",
-      features: NODE_FEATURES,
       leaders: [
         { group: 1, node: 1 },
         { group: 5, node: 2 },
@@ -192,7 +190,6 @@ test("clients get the leaders of all groups, and again within a second when one 
     },
     {
       kind: "leaders",
-      features: NODE_FEATURES,
       leaders: [
         { group: 1, node: 1 },
         { group: 5, node: 3 },

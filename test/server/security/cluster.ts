@@ -56,7 +56,7 @@ export async function sendRaw(url: string, tls: string, token: string, ...sent: 
     socket.on("message", (message: Buffer) => {
       const frames = decodeServerFrames(message);
       // The first message is the server's hello.
-      if (frames.length === 0) socket.send(encodeClientFrames(sent, true));
+      if (frames.length === 0) socket.send(encodeClientFrames(sent));
       for (const each of frames) if ("id" in each) resolve(each);
     });
   });

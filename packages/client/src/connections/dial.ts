@@ -90,11 +90,9 @@ export interface CallFrame extends Route {
   readonly releasedTo: number;
   readonly machine: string;
   readonly command: Uint8Array;
-  /** Lets the leader hold the `acquire` of a lock, and its reply, back for a moment. Only for nodes with the feature `patient-calls`. */
+  /** Lets the leader hold the `acquire` of a lock, and its reply, back for a moment. */
   readonly isPatient?: boolean;
 }
-
-export const PATIENT_CALLS = "patient-calls";
 
 /** One query. It has no request number and changes nothing. */
 export interface ReadFrame extends Route {
@@ -294,14 +292,12 @@ export type ServerFrame =
   | { readonly kind: "endpoints"; readonly endpoints: readonly NodeEndpoint[] }
   /**
    * The leaders that the node knows, sent without a request after `ServerHello` and whenever they
-   * have changed. A node that does not send this frame does not support the `Route` of requests.
+   * have changed.
    */
   | {
       readonly kind: "leaders";
       readonly leaders: readonly GroupLeader[];
       readonly sites?: SitesReport;
-      /** The optional parts of the wire protocol that the node understands. Nodes of 0.8.0 name none. */
-      readonly features?: readonly string[];
     }
   /**
    * Precedes each `leaders` frame, once the node has a cluster. The id differs from that of an earlier

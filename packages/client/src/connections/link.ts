@@ -26,7 +26,6 @@ import type {
   ServerHello,
   SitesReport,
 } from "./dial.ts";
-import { PATIENT_CALLS } from "./dial.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
 import { Liveness } from "./liveness.ts";
@@ -140,8 +139,6 @@ export class Link {
   /** What has come with `leaders`, and when. Null in a cluster of one site. */
   sites: SitesReport | null = null;
   reportedMs = 0;
-  /** The optional parts of the wire protocol that the node has announced on the present connection. */
-  features: readonly string[] = [];
   readonly #options: LinkOptions;
   /** The open requests and watches on the connection, by frame id. */
   readonly #handlers = new IdMap<ResponseHandler>();
@@ -357,7 +354,6 @@ export class Link {
         return this.#handleTimeline(frame);
       case "leaders":
         this.sites = frame.sites ?? null;
-        this.features = frame.features ?? [];
         return this.#handleLeaders(frame.leaders);
       case "pong":
         this.#introduction = "received";
@@ -390,9 +386,7 @@ export class Link {
     const id = this.#nextId++;
     if (this.#liveness.noteRequest(handler.isWatch === true)) this.#options.requestSent();
     this.#handlers.set(id, handler);
-    let frame = createFrame(id);
-    if (frame.kind === "call" && frame.isPatient === true && !this.features.includes(PATIENT_CALLS))
-      frame = { ...frame, isPatient: false };
+    const frame = createFrame(id);
     if (frame.kind === "call" && frame.command.length >= LARGE_COMMAND_BYTES) this.#uploadId = id;
     if (handler.isUrgent === true) this.#renewalLane.add(frame, this.#options.clock.nowMs());
     this.#connection?.send(frame);
@@ -556,7 +550,6 @@ export class Link {
     this.#uploadId = 0;
     this.leaders = null;
     this.sites = null;
-    this.features = [];
     this.state = "idle";
     this.isLeft = false;
     this.isHeld = false;

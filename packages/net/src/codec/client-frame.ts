@@ -40,7 +40,7 @@ import {
 import { decodeErrorItems, encodeErrorItems } from "./error-frame.ts";
 import { countGroupable, decodeCalls, encodeCalls, GROUPED_CALLS_MAX } from "./grouped-calls.ts";
 import { decodeStatus, encodeStatus } from "./status.ts";
-import { ClientTag, MEMBER_ACTIONS, NO_REQUEST_ID, READ_LEVELS, ServerTag } from "./tags.ts";
+import { ClientTag, MEMBER_ACTIONS, NO_REQUEST_ID, READ_LEVELS, NODE_FEATURES, ServerTag } from "./tags.ts";
 
 /** The first message of a client. */
 export interface ClientHello {
@@ -53,7 +53,6 @@ export interface ClientHello {
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 const WINDOW_BYTES_MAX = 2 ** 32 - 1;
-const FEATURES_MAX = 256;
 
 /** Every valid message of up to 1 MiB is within this, and clients put only one frame into a larger one. */
 const MESSAGE_VALUES_MAX = 2 * VALUES_MAX;
@@ -173,13 +172,11 @@ function encodeClientItem(frame: ClientFrame): Item {
  * A route item says to which group the requests after it go, and whether the node may pass them on
  * to the leader. Before the first route item, the route is {@link DIRECT_ROUTE}, so a message
  * has none if all its requests have this route.
- *
- * @param groupsCalls - whether the node has announced `GROUPED_CALLS`.
  */
-export function encodeClientFrames(frames: readonly ClientFrame[], groupsCalls: boolean = false): Uint8Array {
+export function encodeClientFrames(frames: readonly ClientFrame[]): Uint8Array {
   const items: Item[] = [];
   let route = DIRECT_ROUTE;
-  let groupableCount = groupsCalls ? GROUPED_CALLS_MAX : 0;
+  let groupableCount = GROUPED_CALLS_MAX;
   for (let index = 0; index < frames.length;) {
     const frame = frames[index]!;
     if ("group" in frame && (frame.group !== route.group || frame.passOn !== route.passOn)) {
@@ -367,8 +364,7 @@ export function encodeServerFrames(frames: readonly ServerFrame[]): Uint8Array {
       continue;
     }
     // A tag never changes its fields, so these are items of their own. A client skips those that it does not know.
-    if (frame.kind === "leaders" && frame.features !== undefined)
-      items.push([ServerTag.features, NO_REQUEST_ID, frame.features]);
+    if (frame.kind === "leaders") items.push([ServerTag.features, NO_REQUEST_ID, NODE_FEATURES]);
     if (frame.kind === "leaders" && frame.sites !== undefined)
       items.push([ServerTag.sites, NO_REQUEST_ID, frame.sites.nodes, frame.sites.upToDate]);
     items.push(encodeServerItem(frame));
@@ -393,26 +389,14 @@ export function decodeFramesWithoutStatus(message: Uint8Array): readonly ServerF
 
 function decodeServerItems(items: readonly Item[], decode: (item: Item) => ServerFrame | null): ServerFrame[] {
   const frames: ServerFrame[] = [];
-  let features: readonly string[] | undefined;
   for (let index = 0; index < items.length; index++) {
     const item = items[index]!;
-    if (item[0] === ServerTag.features) features = decodeFeatures(item);
-    let frame = item[0] === ServerTag.error ? decodeErrorItems(items, index) : decode(item);
-    if (frame?.kind === "leaders" && features !== undefined) {
-      frame = { ...frame, features };
-      features = undefined;
-    }
+    const frame = item[0] === ServerTag.error ? decodeErrorItems(items, index) : decode(item);
     if (frame?.kind === "leaders" && items[index - 1]?.[0] === ServerTag.sites)
       frames.push({ ...frame, sites: decodeSites(items[index - 1]!) });
     else if (frame !== null) frames.push(frame);
   }
   return frames;
-}
-
-function decodeFeatures(item: Item): readonly string[] {
-  checkItemSize(item, 3);
-  expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
-  return expectList(item[2], FEATURES_MAX).map((name) => readText(name, 64));
 }
 
 function decodeSites(item: Item): SitesReport {

@@ -2,7 +2,6 @@
  * The numbers that name the kind of each item in a frame. A number never gets another meaning, even
  * when it is no longer used. `docs/low-level/wire-protocol.md` lists all kinds with their fields.
  */
-import { PATIENT_CALLS } from "@quorate/client";
 
 /** The version of the wire format. Every frame begins with it. */
 export const WIRE_VERSION = 1;
@@ -96,11 +95,8 @@ export const ServerTag = {
  */
 export const NO_REQUEST_ID = 0;
 
-/** The feature of a node that understands `ClientTag.calls`. */
-export const GROUPED_CALLS = "grouped-calls";
-
-/** What this node announces to clients. A node closes the connection at a tag that it does not know. */
-export const NODE_FEATURES: readonly string[] = [GROUPED_CALLS, PATIENT_CALLS];
+/** A client or relaying node of 0.9.0 sends `ClientTag.calls` and `ClientTag.patientCall` only to a node that names these. */
+export const NODE_FEATURES: readonly string[] = ["grouped-calls", "patient-calls"];
 
 /**
  * Kinds of log entries. Frames do not contain these words, but their indexes in this list. The same

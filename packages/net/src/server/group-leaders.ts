@@ -1,7 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { ServedTimeline, SitesReport } from "@quorate/client";
 import { encodeServerFrames } from "../codec/index.ts";
-import { NODE_FEATURES } from "../codec/tags.ts";
 
 /** `refreshIfOld` reads the leaders again if they were read at least this many milliseconds ago. */
 const AGE_MS_MAX = 50;
@@ -123,7 +122,6 @@ function encodeLeaders(
     {
       kind: "leaders",
       leaders: [...leaders].map(([group, node]) => ({ group, node })),
-      features: NODE_FEATURES,
       ...(sites === null ? {} : { sites }),
     },
   ]);
