@@ -79,6 +79,16 @@ test("the message of a machine's refusal begins with its reason", async () => {
   assert.equal(refused.error.detail.reason, "sold out");
 });
 
+test("a request that times out while a further copy is out keeps the inner reason of its last refusal", async () => {
+  const { clock, node, call } = await clientWithSession();
+  const refused = call();
+  const first = node.last("call");
+  node.refuse(first, "OVERLOADED", { innerReason: "rows-missing" });
+  await clock.until(() => node.last("call") !== first);
+  await clock.until(() => refused.error !== undefined && refused.error !== null);
+  assert.equal(refused.error.innerReason, "rows-missing");
+});
+
 test("a final refusal ends a request at once, and only a call that made its machine throw counts as applied", async () => {
   for (const [kind, code, outcome] of [
     ["call", "MACHINE_FAULT", "applied"],

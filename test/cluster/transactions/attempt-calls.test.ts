@@ -1,3 +1,4 @@
+import { ROWS_MISSING } from "@quorate/machine";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { spanOfKey } from "@quorate/ranges";
@@ -63,6 +64,11 @@ test("a silent group counts as resolved only if the catalog is known to have los
     cluster.on = { resolve: failure("DEADLINE"), catalog };
     assert.equal(await calls.resolve([group], "a", 5), expected);
   }
+});
+
+test("an abort keeps the inner reason of its error, so that a slow disk does not end a move", () => {
+  assert.equal(abortOf(ROWS_MISSING, 3, 4).innerReason, "rows-missing");
+  assert.equal(abortOf(failure("OVERLOADED"), 3, 4).innerReason, undefined);
 });
 
 test("the error of a group decides whether another attempt may succeed", () => {
