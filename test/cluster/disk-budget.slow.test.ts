@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { adviseOnFullDisk } from "@quorate/client";
+import { releaseTest } from "../abridged.ts";
 import { startCluster, type VirtualNode } from "./virtual-cluster.ts";
 
 const SEGMENT_BYTES = 256 * 1024;
@@ -119,7 +120,7 @@ test("a full node finds its remedy without creating keyed groups", async (t) => 
   assert.deepEqual(node.assembled.host!.status().groups, [1]);
 });
 
-test("a small store writes many times the size of the disk, and a new replica can join", async (t) => {
+releaseTest("a small store writes many times the size of the disk, and a new replica can join", async (t) => {
   const { world, q } = await start(t, [16]);
   const [store, other, late] = [createRing(5), createRing(5), createRing(5)];
   const replica = await q.replicate("ring", store);
@@ -153,7 +154,7 @@ test("an idle store gives up its log once other data needs the space", async (t)
   assert.equal(await readFirst(), 40);
 });
 
-test("a follower whose peers have outgrown its disk catches up once all keys are deleted", async (t) => {
+releaseTest("a follower whose peers have outgrown its disk catches up once all keys are deleted", async (t) => {
   const { cluster, world, node, q } = await start(t, [240, 240, 16]);
   for (let key = 0; key < 170; key++, await world.sleep(100)) await q.kv.put(`${key}`, VALUE);
   await world.sleep(10_000);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogMachine } from "@quorate/catalog";
 import { NodeAccess } from "@quorate/cluster";
+import { sampleRows } from "../abridged.ts";
 import { startCluster, type VirtualNode } from "./virtual-cluster.ts";
 
 const KEYED_GROUPS = [2, 3];
@@ -41,15 +42,18 @@ async function start(t, nodes: number) {
 }
 
 // A positive number adds that node, and a negative one removes it.
-for (const { what, nodes, changes, end, voters } of [
-  { what: "two machines are replaced", nodes: 3, changes: [4, -1, 5, -2], end: "stop", voters: [3, 4, 5] },
-  { what: "all are replaced at once", nodes: 3, changes: [4, 5, 6, -1, -2, -3], end: "kill", voters: [4, 5, 6] },
-  { what: "each is removed first", nodes: 3, changes: [-1, 4, -2, 5], end: "stop", voters: [3, 4, 5] },
-  { what: "the only machine is replaced", nodes: 1, changes: [2, -1], end: "kill", voters: [2] },
-  { what: "five shrink to three", nodes: 5, changes: [-1, -2], end: "stop", voters: [3, 4, 5] },
-  { what: "three shrink to two", nodes: 3, changes: [-1], end: "stop", voters: [2, 3] },
-  { what: "three shrink to one", nodes: 3, changes: [-1, -2], end: "kill", voters: [3] },
-] as const) {
+for (const { what, nodes, changes, end, voters } of sampleRows(
+  [
+    { what: "two machines are replaced", nodes: 3, changes: [4, -1, 5, -2], end: "stop", voters: [3, 4, 5] },
+    { what: "all are replaced at once", nodes: 3, changes: [4, 5, 6, -1, -2, -3], end: "kill", voters: [4, 5, 6] },
+    { what: "each is removed first", nodes: 3, changes: [-1, 4, -2, 5], end: "stop", voters: [3, 4, 5] },
+    { what: "the only machine is replaced", nodes: 1, changes: [2, -1], end: "kill", voters: [2] },
+    { what: "five shrink to three", nodes: 5, changes: [-1, -2], end: "stop", voters: [3, 4, 5] },
+    { what: "three shrink to two", nodes: 3, changes: [-1], end: "stop", voters: [2, 3] },
+    { what: "three shrink to one", nodes: 3, changes: [-1, -2], end: "kill", voters: [3] },
+  ] as const,
+  2,
+)) {
   test(`the keyed groups follow if ${what}`, async (t) => {
     const { cluster, untilVoters, remove } = await start(t, nodes);
     for (const change of changes) {

@@ -7,6 +7,7 @@ import { keyed } from "@quorate/keyed";
 import { fromReducer, PersistentMap } from "@quorate/machine";
 import { ALL_KEYS, initialHints, KEYSPACE_MACHINE } from "@quorate/ranges";
 import { restoreFolders, toSavedCluster } from "@quorate/server/portable";
+import { sampleRows } from "../abridged.ts";
 import { type Backup, openBackup, saveBackup } from "../../sim/src/campaign/clients/backup-file.ts";
 import { counter } from "../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { listStore } from "../sdk/logs/list-store.ts";
@@ -56,7 +57,7 @@ async function assertWhole(copy: VirtualCluster): Promise<void> {
   assert.equal((await (await save(q, copy))()).length, 1 + groups.length + 1);
 }
 
-for (const nodes of [1, 2, 6])
+for (const nodes of sampleRows([1, 2, 6], 2))
   test(`a backup of five nodes with zones, five replicas and a leaving node is a whole cluster on ${nodes}`, async (t) => {
     const { cluster, q } = await startBank(t, { nodes: 5, perNode: ({ id }) => ({ site: `s${id}`, zone: "z" }) });
     await cluster.world.sleep(2_000);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { keyed } from "@quorate/keyed";
 import { fromReducer } from "@quorate/machine";
+import { sampleRows } from "../abridged.ts";
 import { startCluster, type VirtualCluster } from "./virtual-cluster.ts";
 
 const KIB = 1024;
@@ -30,7 +31,7 @@ const codeOf = (call: Promise<unknown>): Promise<string> =>
     (error) => error.code,
   );
 
-for (const kind of ["kv", "keyspace"] as const) {
+for (const kind of sampleRows(["kv", "keyspace"] as const)) {
   test(`overwrites in a ${kind} never fill a small disk, because history and log give way`, async (context) => {
     const cluster = await startOnDisks(context, 5 * MIB);
     const q = cluster.connect();

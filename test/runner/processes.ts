@@ -7,7 +7,7 @@ import { sep } from "node:path";
 import { isUnitTest, TEST_FOLDER, tierOf } from "./find.ts";
 
 const QUICK_FILES_PER_PROCESS_MAX = 100;
-const SLOW_FILES_PER_PROCESS_MAX = 10;
+const SLOW_FILES_PER_PROCESS_MAX = 20;
 /** Hooks of a file, what it awaits while it loads, and its changes to the process would affect the tests of other files. */
 const NEEDS_OWN_PROCESS =
   /^(?:before|after)(?:Each)?\(|^(?:(?:const|let) .* = \(?)?await |\bprocess\.(?:chdir\(|env\[.*\] = )/mu;
@@ -23,10 +23,8 @@ const LONG_FILES = [
   /^compat\/manuals\./u,
   /^model\/long\//u,
   /^server\/(?:small-heap|full-memory)\./u,
-  /^paxos\/explore\/bugs\./u,
-  /^placement\/(?:histories|moves)\./u,
-  /^cluster\/standby\/(?:interrupted|losses|lost-members|receipts|transactions|two-primaries)\./u,
-  /^cluster\/(?:disk-space\/(?:dead-ends|known-stories)|standby\/(?:forecast|rejoin))\./u,
+  /^paxos\/explore\/bugs\.release\./u,
+  /^cluster\/disk-space\/.*\.release\./u,
   /^etcd\/(?:kubernetes|move-in)\./u,
   /^cli\/(?:\w+\/)*(?:cli|lock-run|member|operator-commands)\.(?:slow|release)\./u,
 ];

@@ -1,6 +1,7 @@
 /** `QUORATE_SEED=7` chooses other timings. `scene.ts` has the checks. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sampleRows } from "../../abridged.ts";
 import { type Row, ROWS } from "./rows.ts";
 import { listTraces, play, type Scene } from "./scene.ts";
 
@@ -14,7 +15,7 @@ function wasReached({ proof }: Row, scene: Scene): boolean {
   return proof.every((pattern) => traces.some((trace) => pattern.test(trace)));
 }
 
-for (const row of ROWS) {
+for (const row of sampleRows(ROWS, 3)) {
   test(`the guarantees hold at the limit: ${nameOf(row)}`, async (t) => {
     const scene = await play(t, row);
     assert.ok(wasReached(row, scene), `the limit was not reached:\n${listTraces(scene).join("\n")}`);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { operation } from "@quorate/kv";
+import { sampleRows } from "../../abridged.ts";
 import { jobQueue } from "../../../packages/sdk/src/recipes/job-queue.ts";
 import { oncePer } from "../../../packages/sdk/src/recipes/once-per.ts";
 import { hostLimitsOf } from "../../../sim/src/world/node-options.ts";
@@ -105,7 +106,7 @@ test("records that use up their part of the margin cost no lock", async (t) => {
   await q.lock.acquire("another");
 });
 
-for (const nodes of [1, 3])
+for (const nodes of sampleRows([1, 3]))
   test(`a flood of coordination ends at the margin of ${nodes} disks, and deletes still lead out`, async (t) => {
     const { cluster, world, q } = await start(t, "disk", nodes);
     let count = 0;

@@ -1,6 +1,6 @@
 /** Stories of full disks that break rule 65 unless the node takes care, and that random draws rarely reach. */
 import { test } from "node:test";
-import { releaseTest } from "../../abridged.ts";
+import { releaseTest, sampleRows } from "../../abridged.ts";
 import { tell } from "./story.ts";
 
 test("a burst that the leader could propose at once does not overdraw an empty disk", () =>
@@ -123,7 +123,7 @@ releaseTest("on slow disks of half the planned size, a write is late only while 
   }),
 );
 
-for (const hasBudgets of [false, true])
+for (const hasBudgets of sampleRows([false, true]))
   test(`backups that vanish stop no write on a small ${hasBudgets ? "budget" : "disk"}`, () =>
     tell({
       seed: 1,

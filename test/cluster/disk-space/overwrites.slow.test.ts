@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { adviseOnFullDisk } from "@quorate/client";
+import { sampleRows } from "../../abridged.ts";
 import { startCluster } from "../virtual-cluster.ts";
 
 const SEGMENT_BYTES = 256 * 1024;
@@ -10,10 +11,10 @@ const KEYS = 40;
 const WRITERS = 4;
 
 /** The factors are those of the manual. Its 80 MiB for the log are five segments. */
-for (const { kind, factor } of [
+for (const { kind, factor } of sampleRows([
   { kind: "kv", factor: 2.2 },
   { kind: "keyspace", factor: 1.6 + 1.5 },
-])
+]))
   test(`on a slow disk of the planned size, overwrites in a ${kind} wait, and none fails`, async (t) => {
     const cluster = await startCluster(t, { nodes: 1, groups: 1, limitMs: 600_000 });
     for (const { disk } of cluster.nodes) {

@@ -5,6 +5,7 @@ import { GROUP_MAP_TOPIC, groupMapAnswer, routerOf } from "@quorate/client";
 import { keyed } from "@quorate/keyed";
 import { fromReducer } from "@quorate/machine";
 import { ALL_KEYS, groupOf, KEYSPACE_MACHINE, positionBound, positionOf, tenantPrefix } from "@quorate/ranges";
+import { sampleRows } from "../../abridged.ts";
 import { readMetaTable } from "../../../packages/cluster/src/ranges/meta-table.ts";
 import { SLICE_BYTES } from "../../../packages/cluster/src/ranges/slice-move.ts";
 import { changeRanges } from "../../../packages/cluster/src/runtime/group-calls.ts";
@@ -151,10 +152,10 @@ test("an import that is faster than the rounds fills one group after the other, 
   assert.equal((await quorate.keyspace("orders").count({ prefix: "" })).count, keys.length);
 });
 
-for (const [where, dataBytesMax] of [
+for (const [where, dataBytesMax] of sampleRows([
   ["in memory", Infinity],
   ["on disk", 100_000],
-] as const) {
+] as const)) {
   test(`the keys that are appended after a tail was ordered stay behind, except for the last ones: ${where}`, async (t) => {
     const hostLimits = { ...hostLimitsOf({ checkpointBytes: 1 << 20 }), dataBytesMax: () => dataBytesMax };
     const { cluster, quorate, operator, rangesIn, eventually } = await startRanges(t, {

@@ -43,7 +43,7 @@ async function startUntil(t, step: (typeof STEPS)[number], options: Partial<TwoS
   return { sites, world, west, ledger, command };
 }
 
-for (const step of sampleRows(STEPS, 3)) {
+for (const step of sampleRows(STEPS, 4)) {
   test(`a failover continues after all participants crash at the step "${step}"`, async (t) => {
     const { sites, world, west, ledger } = await startUntil(t, step);
     for (const node of west) node.losePower();
@@ -64,7 +64,7 @@ for (const step of sampleRows(STEPS, 3)) {
   }
 }
 
-for (const step of ["detached", "all open"] as const) {
+for (const step of sampleRows(["detached", "all open"] as const)) {
   test(`what an operator has confirmed or accepted still holds if a participant dies at "${step}"`, async (t) => {
     for (const [mode, request] of [
       ["protection", { isForced: true }],

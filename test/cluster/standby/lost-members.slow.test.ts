@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readLossReport } from "@quorate/cluster";
+import { sampleRows } from "../../abridged.ts";
 import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { failOver, losePrimary, startCheckedSites, type TwoSites } from "./start.ts";
 
@@ -51,11 +52,14 @@ async function assertContinues(sites: TwoSites, count: number) {
   return losses.find(({ group }) => group === GROUP)!.why;
 }
 
-for (const [westCount, state] of [
-  [1, "has left"],
-  [1, "has left, and waits for a snapshot of"],
-  [3, "has left"],
-] as const) {
+for (const [westCount, state] of sampleRows(
+  [
+    [1, "has left"],
+    [1, "has left, and waits for a snapshot of"],
+    [3, "has left"],
+  ] as const,
+  2,
+)) {
   test(`if each of ${westCount} participants ${state} a group, it starts empty`, async (t) => {
     const sites = await start(t, westCount);
     const { world, west } = sites;

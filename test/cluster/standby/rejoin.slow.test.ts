@@ -3,10 +3,13 @@ import { test } from "node:test";
 import { isRejoinStep } from "@quorate/log";
 import { Ledger } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import type { VirtualNode } from "../../../sim/src/world/virtual-node.ts";
-import { sampleRows } from "../../abridged.ts";
+import { IS_ABRIDGED, sampleRows } from "../../abridged.ts";
 import { seededRandom } from "../../seeded-random.ts";
 import { copiesOf, USUAL } from "./rejoin.ts";
 import { assertNothingLost, startCheckedSites, type TwoSites } from "./start.ts";
+
+/** Three rounds have both directions, and a failover that overtakes the deletion of the old copies. */
+const ROUNDS = IS_ABRIDGED ? 3 : 10;
 
 /** Restarts each node that is down, whatever has ended it. */
 function supervise({ world, cluster }: TwoSites, isOff: (node: VirtualNode) => boolean): void {
@@ -23,7 +26,7 @@ for (const { mode, sizes, hasFaults } of sampleRows([
   { mode: "availability", sizes: [3, 3], hasFaults: true },
   { mode: "protection", sizes: [3, 3], hasFaults: false },
 ] as const)) {
-  test(`sites fail over ten times without an operator: ${mode}, ${sizes.join("+")}, faults: ${hasFaults}`, async (t) => {
+  test(`sites fail over ${ROUNDS} times without an operator: ${mode}, ${sizes.join("+")}, faults: ${hasFaults}`, async (t) => {
     const random = seededRandom(66);
     const below = (count: number): number => Math.floor(random() * count);
     const options = { mode, sizes, seed: below(1_000_000), failoverAfterMs: "default", limitMs: 1_800_000 } as const;
@@ -38,7 +41,7 @@ for (const { mode, sizes, hasFaults } of sampleRows([
           nodes.includes(node) && operation.kind === kind && path.test(operation.path) && skipped-- === 0,
         (node) => void world.sleep(0).then(() => node.losePower(below(2 ** 30))),
       );
-    for (let round = 0; round < 10; round++) {
+    for (let round = 0; round < ROUNDS; round++) {
       await ledger.untilWritten(2);
       const [old, next] = round % 2 === 0 ? [sites.east, sites.west] : [sites.west, sites.east];
       // A node that a late fault has crashed names no timeline.

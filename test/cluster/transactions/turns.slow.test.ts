@@ -4,6 +4,7 @@ import type { QuorateError } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import { COMMIT_ADDRESS, commitRequests, rangesResults, turnRequests, WEAK_MARK } from "@quorate/keyed";
 import { routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import { sampleRows } from "../../abridged.ts";
 import { allows } from "../../../packages/server/src/security/client-access.ts";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
 import { connectFrom } from "../../../packages/sdk/src/connect-from.ts";
@@ -43,12 +44,15 @@ function connectRefused({ cluster, world }: Bank, refuse: (frame: never) => stri
   return connectFrom({ clock, createDial, seed: 7, owner: "refused", staysAtOneNode: false }, cluster.endpoints);
 }
 
-for (const { what, callers, clients, thinkMs, groups } of [
-  { what: "one client", callers: 30, clients: 1, thinkMs: 0, groups: 1 },
-  { what: "five clients", callers: 30, clients: 5, thinkMs: 0, groups: 1 },
-  { what: "five clients, over two groups", callers: 30, clients: 5, thinkMs: 5, groups: 2 },
-  { what: "five clients, with slow functions", callers: 5, clients: 5, thinkMs: 1_500, groups: 1 },
-])
+for (const { what, callers, clients, thinkMs, groups } of sampleRows(
+  [
+    { what: "one client", callers: 30, clients: 1, thinkMs: 0, groups: 1 },
+    { what: "five clients", callers: 30, clients: 5, thinkMs: 0, groups: 1 },
+    { what: "five clients, over two groups", callers: 30, clients: 5, thinkMs: 5, groups: 2 },
+    { what: "five clients, with slow functions", callers: 5, clients: 5, thinkMs: 1_500, groups: 1 },
+  ],
+  2,
+))
   test(`callers of one counter take turns: ${what}`, async (t) => {
     const bank = await startBank(t);
     const connections = Array.from({ length: clients }, () => bank.cluster.connect());

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { kv, kvMachine } from "@quorate/kv";
 import { lock, lockMachine } from "@quorate/lock";
 import { compose } from "@quorate/machine";
+import { sampleRows } from "../../abridged.ts";
 import { countDone, slowestOf, startSlowCluster, statesOf } from "../../client/slow-cluster.ts";
 
 const HOLD_MS = 20;
@@ -22,12 +23,15 @@ function setUp(options?) {
   return { ...cluster, sleep, connect };
 }
 
-for (const { perSecond, timeoutMs, clientCount, mode = {}, holders = 1 } of [
-  { perSecond: 60, timeoutMs: 2_000, clientCount: 4 },
-  { perSecond: 300, timeoutMs: 300, clientCount: 1 },
-  { perSecond: 100, timeoutMs: 1_000, clientCount: 100 },
-  { perSecond: 200, timeoutMs: 1_000, clientCount: 4, mode: { permits: { take: 1, of: 2 } }, holders: 2 },
-])
+for (const { perSecond, timeoutMs, clientCount, mode = {}, holders = 1 } of sampleRows(
+  [
+    { perSecond: 60, timeoutMs: 2_000, clientCount: 4 },
+    { perSecond: 300, timeoutMs: 300, clientCount: 1 },
+    { perSecond: 100, timeoutMs: 1_000, clientCount: 100 },
+    { perSecond: 200, timeoutMs: 1_000, clientCount: 4, mode: { permits: { take: 1, of: 2 } }, holders: 2 },
+  ],
+  2,
+))
   test(`${holders} holders keep working in order while ${clientCount} clients ask ${perSecond} times a second, for ${timeoutMs} ms`, async () => {
     const { world, time, offer, awaitAll, sleep, connect } = setUp({ syncMs: SYNC_MS });
     const clients = Array.from({ length: clientCount }, connect);

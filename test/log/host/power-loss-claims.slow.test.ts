@@ -213,10 +213,10 @@ function watch(syncs: boolean, walLimits = {}): Watch {
   return { claims, operations, ways, checkpointTo: node.replica?.status().checkpointTo ?? 0 };
 }
 
-for (const { sectors, walLimits } of [
+for (const { sectors, walLimits } of sampleRows([
   { sectors: "default", walLimits: {} },
   { sectors: "small", walLimits: { physicalSectorBytes: 512 } },
-])
+]))
   test(`at every operation that a node issues to its disk, whatever a power loss leaves implies every message that had left (M1), with ${sectors} sectors`, () => {
     const { claims, operations, ways, checkpointTo } = watch(true, walLimits);
     assert.ok(operations > 150 && ways > 3_000, `${operations} operations, ${ways} ways`);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type PowerLoss, LOSE_ALL } from "@quorate/log";
+import { sampleRows } from "../../abridged.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import type { TestClient } from "../test-client.ts";
 
@@ -74,9 +75,14 @@ function loseThePower(seed: number, syncs: boolean, decide: PowerLoss, atMs: num
   };
 }
 
+const SEEDS = sampleRows(
+  Array.from({ length: 12 }, (_, index) => index + 1),
+  3,
+);
+
 describe("power loss of all machines at once, under load", () => {
   it("Nothing acknowledged is missing and nothing is there twice, when every unsynced byte is lost.", () => {
-    for (let seed = 1; seed <= 12; seed++) {
+    for (const seed of SEEDS) {
       const outcome = loseThePower(seed, true, LOSE_ALL, 100 + seed * 7.3);
       assert.ok(outcome.acknowledged > 20, `seed ${seed}: ${outcome.acknowledged} writes were acknowledged`);
       assert.deepEqual(outcome.missing, [], `seed ${seed}`);
@@ -85,7 +91,7 @@ describe("power loss of all machines at once, under load", () => {
   });
 
   it("Nothing acknowledged is missing, when unsynced sectors are lost, kept and torn by chance.", () => {
-    for (let seed = 1; seed <= 12; seed++) {
+    for (const seed of SEEDS) {
       const outcome = loseThePower(seed, true, byChance(seed), 100 + seed * 11.9);
       assert.ok(outcome.acknowledged > 20, `seed ${seed}: ${outcome.acknowledged} writes were acknowledged`);
       assert.deepEqual(outcome.missing, [], `seed ${seed}`);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { releaseTest } from "../../abridged.ts";
 import { makeScene, type SceneOptions } from "./scene.ts";
 import { count, flipsOf, newTally, type Tally } from "./tally.ts";
 
@@ -20,14 +21,17 @@ function expectNothingLost(tally: Tally): void {
 // These tests sample `npm run sweep`, which flips every byte. The step is chosen so that no two
 // samples of a file hit the same offset within a record, a sector or the pattern of the values.
 describe("one flipped byte in the folder of one of three replicas", () => {
-  it("Anywhere in a log of 200 write units: nothing acknowledged is lost, no vote is, and the replicas agree.", () => {
-    const scene = makeScene(LOG);
-    const tally = newTally();
-    for (const flip of flipsOf(scene, 1, 3_301, 17)) count(tally, scene, [flip]);
-    expectNothingLost(tally);
-    assert.ok(tally.repaired >= 8, `${tally.repaired} of ${tally.bytes} had to be repaired`);
-    assert.ok(tally.found >= 8, `${tally.found} of ${tally.bytes} were found, and hurt nothing`);
-  });
+  releaseTest(
+    "Anywhere in a log of 200 write units: nothing acknowledged is lost, no vote is, and the replicas agree.",
+    () => {
+      const scene = makeScene(LOG);
+      const tally = newTally();
+      for (const flip of flipsOf(scene, 1, 3_301, 17)) count(tally, scene, [flip]);
+      expectNothingLost(tally);
+      assert.ok(tally.repaired >= 8, `${tally.repaired} of ${tally.bytes} had to be repaired`);
+      assert.ok(tally.found >= 8, `${tally.found} of ${tally.bytes} were found, and hurt nothing`);
+    },
+  );
 
   it("Anywhere in a folder with a snapshot, sealed: the same.", () => {
     const scene = makeScene(SNAPSHOT);

@@ -1,6 +1,5 @@
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { IS_ABRIDGED } from "../../abridged.ts";
 import { stories } from "./random-stories.ts";
 import { tell } from "./story.ts";
 
@@ -8,7 +7,7 @@ const MINUTE_MS = 60_000;
 
 test("disks hold what the manual plans, and whatever has filled them, the advice of the status lets writes resume", () =>
   fc.assert(fc.property(stories(3 * MINUTE_MS), tell), {
-    numRuns: IS_ABRIDGED ? 4 : 20,
+    numRuns: 20,
     endOnFailure: true,
     plugins: [fc.unbiased()],
   }));
