@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import type * as Library from "quorate";
+import { limitMs } from "../real-time.ts";
 import { until } from "./processes.ts";
 import { loadMachines, type Machines, type Release, type Room, type RoomCommand } from "./releases.ts";
 
 const ROOMS = 8;
 /** A service pauses this long after a round, unless `progress` waits for it. A starting node needs the CPU time. */
 const PAUSE_MS = 1_000;
-const OPTIONS = { timeoutMs: 60_000 };
+const OPTIONS = { timeoutMs: limitMs(60_000) };
 
-type Service = "keys" | "locks" | "account" | "rooms" | "jobs" | "transactions";
+type Service = "keys" | "locks" | "account" | "rooms" | "jobs" | "transactions" | "wallets" | "leases";
 
 /** What the clients of both releases have in common. */
 export class Shared {
@@ -30,7 +31,7 @@ export class Load {
   readonly #library: typeof Library;
   readonly #machines: Machines;
   readonly #shared: Shared;
-  readonly #rounds = { keys: 0, locks: 0, account: 0, rooms: 0, jobs: 0, transactions: 0 };
+  readonly #rounds = { keys: 0, locks: 0, account: 0, rooms: 0, jobs: 0, transactions: 0, wallets: 0, leases: 0 };
   /** The rounds for which `progress` waits. */
   readonly #wanted = { ...this.#rounds };
   readonly #stop = new AbortController();
@@ -61,6 +62,8 @@ export class Load {
       this.#repeat("rooms", (round) => this.#callRoom(round)),
       this.#repeat("jobs", (round) => this.#addJob(round)),
       this.#repeat("transactions", (round) => this.#transact(round)),
+      this.#repeat("wallets", (round) => this.#callWallet(round)),
+      this.#repeat("leases", () => this.#takeLease()),
       this.#queue.work(({ data }) => void this.#jobsDone.add(data), { signal: this.#stop.signal }),
     ]);
   }
@@ -96,6 +99,7 @@ export class Load {
     for (let room = 0; room < ROOMS; room++) messages += (await this.#room(room).read(null, OPTIONS)).count;
     assert.equal(messages, this.#rounds.rooms);
     await this.#transact(this.#rounds.transactions);
+    await this.#callWallet(this.#rounds.wallets);
   }
 
   async #repeat(service: Service, run: (round: number) => Promise<void>): Promise<void> {
@@ -131,6 +135,28 @@ export class Load {
     await this.client.lock.withLock("contended", work, OPTIONS);
   }
 
+  async #takeLease(): Promise<void> {
+    const { lock } = this.client;
+    const { id, token } = await lock.lease(`${this.#name} lease`, { ...OPTIONS, ttlMs: 600_000 });
+    assert.equal((await lock.extend(id, OPTIONS)).token, token);
+    assert.equal(await lock.release(id, OPTIONS), true);
+    await assert.rejects(lock.extend(id, OPTIONS), { code: "LOCK_LOST", reason: "lease-ended" });
+  }
+
+  /** The key of the previous round may have been stored under another leader, of the other release. */
+  async #callWallet(round: number): Promise<void> {
+    const { deposit, pay } = this.client.keyed(this.#machines.wallets).at(this.#name);
+    for (const each of [round, Math.max(0, round - 1)])
+      assert.equal(await deposit(1, { ...OPTIONS, idempotencyKey: each }), each + 1);
+    await assert.rejects(deposit(2, { ...OPTIONS, idempotencyKey: round }), { code: "REFUSED", reason: "key-reused" });
+    const refusal = {
+      code: "REFUSED",
+      outcome: "not-applied",
+      refused: { code: "NO_FUNDS", data: { cents: round + 1 } },
+    };
+    await assert.rejects(pay(round + 2, OPTIONS), refusal);
+  }
+
   async #pay(): Promise<void> {
     this.#shared.balances.push(await this.client.machine(this.#machines.account).call({ add: 1 }, OPTIONS));
   }
@@ -150,7 +176,7 @@ export class Load {
 
   /** The worker ends with the load, so the last job need not be done. */
   async #addJob(round: number): Promise<void> {
-    await this.#queue.add(round);
+    await this.#queue.add(round, { timeoutMs: limitMs(10_000) });
     await until(`job ${round} is done`, () => this.#jobsDone.has(round) || this.#stop.signal.aborted);
   }
 

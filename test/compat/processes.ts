@@ -18,6 +18,7 @@ export class Processes {
   readonly #folder: string;
   readonly #flags: readonly string[];
   readonly #running = new Map<number, ChildProcess>();
+  readonly #releases = new Map<number, Release>();
   #onCrash: (error: Error) => void = () => undefined;
 
   constructor(folder: string, ports: readonly number[], flags: readonly string[]) {
@@ -33,6 +34,7 @@ export class Processes {
     const args = ["serve", "--id", String(id), "--data", join(this.#folder, String(id)), "--peers", peers];
     const child = spawn(process.execPath, [release.bin, ...args, "--machine", release.machines, ...this.#flags]);
     this.#running.set(id, child);
+    this.#releases.set(id, release);
     let log = "";
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
       log += text;
@@ -52,6 +54,11 @@ export class Processes {
     child.kill(signal);
     const [code] = await once(child, "close");
     if (signal !== "SIGKILL") assert.equal(code, 0, `node ${id} did not stop in good order:\n${this.log.slice(-2000)}`);
+  }
+
+  /** Returns the release with which each node was last started, in the order of `endpoints`. */
+  listReleases(): Release[] {
+    return this.endpoints.map((_, index) => this.#releases.get(index + 1)!);
   }
 
   /** Returns the paths of the files of a node's log. */

@@ -8,7 +8,7 @@ import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import { LAST_RELEASE, loadMachines, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
+import { LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
 
 const CHECKPOINT_ENTRIES = 20;
 /** The logs keep few entries, so the releases exchange snapshots. */
@@ -33,15 +33,31 @@ class Upgrade {
     await Promise.all(this.loads.map((load) => load.progress(rounds)));
   }
 
-  async isUpgraded(): Promise<boolean> {
+  /** Returns the status of each node, and checks that the node runs the release with which it was started. */
+  async readReports() {
     const { client } = this.loads[0]!.client;
     const reports = await Promise.all(this.nodes.endpoints.map((endpoint) => client.status(`ws://${endpoint}`)));
-    return reports.every(({ upgrade, leader }) => upgrade === "" && leader !== 0);
+    assert.deepEqual(
+      reports.map(({ version }) => version),
+      this.nodes.listReleases().map(({ version }) => version),
+    );
+    return reports;
   }
 
+  /** Lets both clients work while node `id` leads. */
   async lead(id: number): Promise<void> {
     await this.nodes.run(PRESENT, "member", "transfer", String(id), "--timeout", "60s");
     await this.progress();
+    await this.readReports();
+  }
+
+  async assertReplicasAgree(): Promise<void> {
+    await until("all nodes have applied the same", async () => {
+      const reports = await this.readReports();
+      if (new Set(reports.map(({ applied }) => applied)).size > 1) return false;
+      assert.equal(new Set(reports.map(({ digest }) => digest)).size, 1);
+      return true;
+    });
   }
 
   /** Keeps a node down while the load goes on, and starts it with `release`. */
@@ -78,54 +94,33 @@ class Upgrade {
     await until("their present segments are deleted", () => this.progress(1).then(() => !segments.some(existsSync)));
   }
 
-  /** All replicas must refuse such a call in the same words, or their digests would differ. */
-  async #expectKeysRefused(): Promise<void> {
-    const { account, rooms } = await loadMachines(PRESENT);
-    const { client } = this.loads[1]!;
-    for (const target of [client.machine(account), client.keyed(rooms).at("with a key")]) {
-      const refusal = {
-        code: "NOT_ACTIVE",
-        outcome: "not-applied",
-        message: /idempotencyKey.*quorate upgrade status/u,
-      };
-      await assert.rejects(target.call({ add: 1 }, { idempotencyKey: "1", timeoutMs: 60_000 }), refusal);
-    }
-  }
-
   async roll(old: Release): Promise<void> {
     await this.progress();
     const held = await this.loads[0]!.client.lock.acquire("held throughout");
+    const lease = await this.loads[0]!.client.lock.lease("leased throughout", { ttlMs: 3_600_000 });
     // A new node replays the log of an old one that crashed, and catches up from an old leader.
     await this.replace(1, "SIGKILL", PRESENT, true);
     await this.lead(1);
-    await this.#expectKeysRefused();
     // An old node gets a snapshot from a new leader.
     await this.replace(3, "SIGKILL", old, true);
     await this.replace(2, "SIGTERM", PRESENT);
     await this.lead(3);
-    await this.#expectKeysRefused();
-    // Until all nodes run the new release, the old one reads what the new one has stored.
+    // The old release reads what the new one has stored.
     await this.replace(2, "SIGTERM", old);
     await this.replace(2, "SIGKILL", PRESENT);
     await this.replace(3, "SIGTERM", PRESENT);
-    await until("the new versions are in force", () => this.isUpgraded());
+    await until("the upgrade is complete", async () =>
+      (await this.readReports()).every(({ upgrade, leader }) => upgrade === "" && leader !== 0),
+    );
     await this.progress(CHECKPOINT_ROUNDS);
     held.assertHeld();
     await held.release();
+    assert.equal(await this.loads[1]!.client.lock.release(lease.id), true);
   }
 }
 
-/** Returns what a start needs of each group. Any release may remove unfinished and superseded files before it refuses. */
-async function describeData(nodes: Processes, folder: string): Promise<object[]> {
-  const { faults, groups, snapshots } = JSON.parse(await nodes.run(PRESENT, "log", "inspect", folder, "--json"));
-  assert.deepEqual(faults, []);
-  assert.ok(snapshots.length > 0);
-  return groups
-    .toSorted((one, other) => one.group - other.group)
-    .map(({ group, promised, slotTo }) => {
-      const snapshotSlot = Math.max(0, ...snapshots.filter((each) => each.group === group).map(({ slot }) => slot));
-      return { group, promised, snapshotSlot, lastSlot: Math.max(snapshotSlot, slotTo) };
-    });
+function assertNoFault({ log }: Processes): void {
+  assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(log)?.[0], undefined);
 }
 
 test(
@@ -134,6 +129,7 @@ test(
   async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-rolling-"));
     const old = useRelease(LAST_RELEASE, join(folder, "project"));
+    assert.notEqual(old.version, PRESENT.version);
     const nodes = new Processes(folder, await freePorts(3), FLAGS);
     const upgrade = new Upgrade(nodes);
     const { loads } = upgrade;
@@ -154,7 +150,7 @@ test(
       balances,
       balances.map((_, index) => index + 1),
     );
-    assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
+    assertNoFault(nodes);
 
     await t.test("the commands of the old release work with the new nodes", async () => {
       await nodes.run(old, "kv", "put", "greeting", "Grüße");
@@ -171,13 +167,12 @@ test(
       await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
     });
 
-    await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
+    await t.test("a node can go back to the old release, and computes the same state", async () => {
       await nodes.stop(1, "SIGTERM");
-      const data = join(folder, "1");
-      assert.ok(existsSync(join(data, "snapshot/shared.space")), "no snapshot has format 2");
-      const before = await describeData(nodes, data);
-      await assert.rejects(nodes.start(1, old), /LOG_NEWER/u);
-      assert.deepEqual(await describeData(nodes, data), before);
+      await nodes.start(1, old);
+      await nodes.run(old, "member", "wait", "1", "--timeout", "60s");
+      await Promise.race([upgrade.assertReplicasAgree(), nodes.crashed]);
+      assertNoFault(nodes);
     });
   },
 );
