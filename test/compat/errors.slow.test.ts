@@ -7,6 +7,9 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { decodeTuple, encodeCbor } from "@quorate/base";
+import { createAskNode } from "@quorate/cluster";
+import { placementRequestCodec, placementStatusCodec, TOPICS } from "@quorate/placement";
+import { connect } from "@quorate/server/connect";
 import { freePorts } from "quorate";
 import { WebSocket } from "ws";
 import {
@@ -15,6 +18,7 @@ import {
   encodeClientHello,
 } from "../../packages/net/src/codec/client-frame.ts";
 import { ServerTag, SUB_PROTOCOL } from "../../packages/net/src/codec/tags.ts";
+import { limitMs } from "../real-time.ts";
 import { Processes, until } from "./processes.ts";
 import { LAST_RELEASE, PRESENT, type Release, ROOT, useRelease, withoutHistory } from "./releases.ts";
 
@@ -101,7 +105,6 @@ async function checkClient(nodes: Processes, release: Release): Promise<void> {
   const users = q.table(library.table({ name: "users", record: library.typed(), key: "id", indexes })).at(release.name);
   await users.insert({ id: 1, mail: "a" });
   await assert.rejects(users.insert({ id: 2, mail: "a" }), { code: "REFUSED", reason: "not-unique" });
-  assert.match(await nodes.run(release, "placement", "status"), /node \d/iu);
 }
 
 async function checkActors(nodes: Processes, ofWorker: Release, ofCaller: Release): Promise<void> {
@@ -117,6 +120,23 @@ async function checkActors(nodes: Processes, ofWorker: Release, ofCaller: Releas
   await using q = calling.connect(nodes.endpoints);
   for (const [index, refusal] of REFUSALS.entries())
     await assertRefused("an actor's call", q.actor(define(calling)).at("a").call(index), refusal);
+}
+
+/** Node 1 runs the last release. The command falls back on the plain request only after `BAD_COMMAND`. */
+async function checkPlacementRequests(nodes: Processes): Promise<void> {
+  await using q = connect(nodes.endpoints);
+  await q.kv.get("a");
+  const ask = createAskNode(q.client, limitMs(10_000));
+  const askFor = async (node: number, namesNodes: boolean) =>
+    placementStatusCodec.decode(
+      await ask(node, TOPICS.placement, placementRequestCodec.encode({ group: 0, namesNodes })),
+    );
+  await assert.rejects(askFor(1, true), { code: "BAD_COMMAND" });
+  const answers = [await askFor(1, false), await askFor(2, false), await askFor(2, true)];
+  assert.deepEqual(
+    answers.map(({ node }) => node),
+    [1, 2, 2],
+  );
 }
 
 /** Sends a read that only the leader can answer, and returns the message with its error. */
@@ -160,6 +180,7 @@ test("the last release's client, actor callers and workers get the fields of tod
 test("nodes of both releases forward each other's refusals", options, async (t) => {
   const { nodes, old, present } = await start(t, "old", "present");
   for (const release of [old, present]) await checkClient(nodes, release);
+  await checkPlacementRequests(nodes);
   for (const [leader, follower] of [
     [1, 2],
     [2, 1],
