@@ -17,6 +17,7 @@ import { relative } from "node:path";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import * as fc from "fast-check";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { checkProperty } from "../../runner/check-property.ts";
 import { ROOT, testFilesNamed } from "../../runner/find.ts";
 import { randomOfSeed } from "../../seeded-random.ts";
@@ -36,7 +37,7 @@ import { type Component, Run } from "./run.ts";
 import { classOfError } from "./time-bounds.ts";
 
 interface RunCounts {
-  /** The number of programs in `npm run test:slow`. */
+  /** The number of programs before a release. CI runs a sample of them. */
   readonly runs: number;
   /** How many of them `npm test` runs. */
   readonly quickRuns: number;
@@ -44,7 +45,7 @@ interface RunCounts {
 
 /** The shape and the counts at the top are those of whole clusters. */
 export interface ModelTest extends Component, ProgramShape {
-  /** The number of programs in `npm run test:slow`. With 0, the model has only the small world. */
+  /** The number of programs before a release. With 0, the model has only the small world. */
   readonly runs: number;
   /** How many of them `npm test` runs. The default is 0, or 2 if the model has no small world. */
   readonly quickRuns?: number;
@@ -62,7 +63,7 @@ export interface ModelTest extends Component, ProgramShape {
 
 /** A model with a world of its own. It draws its program while it runs, so a failure is not shrunk. */
 interface SeededModel {
-  /** The number of programs in `npm run test:slow`. `npm test` runs none. */
+  /** The number of programs before a release. `npm test` runs none. */
   readonly runs: number;
   readonly conditions: readonly string[];
   /** Runs one program, and calls `hit` for each condition that holds in it. */
@@ -98,6 +99,10 @@ const SHRINK_MS = 60_000;
 const FIXED_SEED = 1;
 const { QUORATE_SEED, MODEL_WORLD, MODEL_RUNS, MODEL_SECONDS, MODEL_PATH, MODEL_SHRINK, MODEL_REPORT } = process.env;
 const IS_LISTING = process.env["MODEL_LIST"] !== undefined;
+/** Whether this is the abridged run of `test/model/long`, which repeats nothing that `npm test` runs. */
+const IS_SAMPLE =
+  IS_ABRIDGED && process.env["MODEL_LONG"] !== undefined && (QUORATE_SEED ?? MODEL_RUNS ?? MODEL_SECONDS) === undefined;
+const SAMPLED_SHARE = 1 / 5;
 
 /** Runs the programs of one model, and counts what they have reached. */
 class Trial {
@@ -165,7 +170,7 @@ export function testModel(name: string, model: ModelTest): void {
   }
   if (runs > 0 || model.soaksClusters === true)
     testInWorld(name, model, { runs, quickRuns, world: "cluster", programs: programsOf(model), usesAll: !small });
-  if (IS_LISTING || (QUORATE_SEED ?? MODEL_WORLD) !== undefined) return;
+  if (IS_LISTING || IS_SAMPLE || (QUORATE_SEED ?? MODEL_WORLD) !== undefined) return;
   for (const [what, example] of Object.entries(model.examples ?? {})) {
     if ("steps" in example) testPin(`${name}, if ${what}`, model, example);
     else testExample(`${name}, if ${what}`, model, example);
@@ -183,7 +188,8 @@ export function testSeededModel(name: string, model: SeededModel): void {
       await model.run(randomOfSeed(seed), conditions.beginRun());
       conditions.endRun();
     };
-    const runsMax = Number(MODEL_RUNS ?? (MODEL_SECONDS === undefined ? model.runs : Infinity));
+    const runs = IS_SAMPLE ? Math.ceil(model.runs * SAMPLED_SHARE) : model.runs;
+    const runsMax = Number(MODEL_RUNS ?? (MODEL_SECONDS === undefined ? runs : Infinity));
     await runSeeds(name, conditions, runsMax, runSeed, (settings) => `${settings} npm test -- ${findFileOf(name)}`);
   });
 }
@@ -201,12 +207,18 @@ function testExample(testName: string, model: ModelTest, { commands, ...changes 
   });
 }
 
+/** Returns the index of the first program to run, and the number of programs. */
+function chooseRuns({ runs, quickRuns }: RunCounts, isLong: boolean): { first: number; runs: number } {
+  if (IS_SAMPLE) return { first: quickRuns, runs: Math.ceil((runs - quickRuns) * SAMPLED_SHARE) };
+  return { first: 0, runs: Number(MODEL_RUNS ?? (isLong || QUORATE_SEED !== undefined ? runs : quickRuns)) };
+}
+
 function testInWorld(modelName: string, model: ModelTest, plan: Plan): void {
   DECLARED_MODELS.push({ name: modelName, world: plan.world });
   if (IS_LISTING) return;
   const isLong = process.env["MODEL_LONG"] !== undefined;
   const seed = Number(QUORATE_SEED ?? FIXED_SEED);
-  const runs = Number(MODEL_RUNS ?? (isLong || QUORATE_SEED !== undefined ? plan.runs : plan.quickRuns));
+  const { first, runs } = chooseRuns(plan, isLong);
   if ((MODEL_WORLD ?? plan.world) !== plan.world || (runs === 0 && MODEL_SECONDS === undefined)) return;
   const name = plan.world === "small" ? `${modelName}, in the small world` : modelName;
   const commandFor = (settings: string): string =>
@@ -214,7 +226,7 @@ function testInWorld(modelName: string, model: ModelTest, plan: Plan): void {
   test(name, async (t) => {
     const trial = new Trial(model, plan.programs);
     const before = process.cpuUsage();
-    if (MODEL_SECONDS === undefined) await runPrograms(trial, seed, runs, commandFor);
+    if (MODEL_SECONDS === undefined) await runPrograms(trial, seed, first, runs, commandFor);
     else
       await runSeeds(name, trial.conditions, Number(MODEL_RUNS ?? Infinity), (each) => trial.runSeed(each), commandFor);
 
@@ -237,9 +249,16 @@ function findFileOf(modelName: string): string {
   return file === undefined ? "model" : relative(ROOT, file);
 }
 
-async function runPrograms(trial: Trial, seed: number, runs: number, commandFor: CommandFor): Promise<void> {
+async function runPrograms(
+  trial: Trial,
+  seed: number,
+  first: number,
+  runs: number,
+  commandFor: CommandFor,
+): Promise<void> {
+  // A path of one number makes fast-check skip that many programs.
   const result = await (MODEL_PATH === undefined
-    ? trial.check(seed, runs, MODEL_SHRINK === "0" ? 0 : SHRINK_MS)
+    ? trial.check(seed, runs, MODEL_SHRINK === "0" ? 0 : SHRINK_MS, first === 0 ? "" : String(first))
     : trial.check(seed, 1, 0, MODEL_PATH));
   if (!result.failed) return;
   const { counterexample, counterexamplePath, errorInstance } = result;
