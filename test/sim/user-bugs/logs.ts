@@ -200,7 +200,7 @@ export const LOG_BUGS = [
     seed: 4,
   },
   { bug: "The store saves its data and its position in two separate commits.", program: sales, seed: 6 },
-  { bug: "The server calls barrier only before its first read of the local replica.", program: signUps, seed: 7 },
+  { bug: "The server calls barrier only before its first read of the local replica.", program: signUps, seed: 6 },
   {
     bug: "The archiver trims to the end of the log instead of the last entry that it copied.",
     program: archiver,

@@ -59,11 +59,11 @@ export const PAXOS = {
   program: paxos,
   bugs: {
     "does not store its promise": 166,
-    "does not raise its promise at a vote": 570,
-    "replies before the sync": 100,
-    "reuses a ballot after a restart": 1195,
+    "does not raise its promise at a vote": 834,
+    "replies before the sync": 166,
+    "reuses a ballot after a restart": 373,
     "counts a duplicate": 106,
-    "counts an old promise": 19,
-    "takes the last vote, not the highest": 315,
+    "counts an old promise": 101,
+    "takes the last vote, not the highest": 109,
   },
 };
