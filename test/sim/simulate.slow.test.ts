@@ -78,7 +78,7 @@ async function simulated(
   });
 }
 
-test("a machine without a mistake holds under faults", async () => {
+releaseTest("a machine without a mistake holds under faults", async () => {
   const { failure, runs } = await simulated(
     (sum, by) => sum + by,
     async (q) => {

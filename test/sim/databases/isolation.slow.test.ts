@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { findFailure, startPostgres } from "quorate/sim";
-import { IS_ABRIDGED } from "../../abridged.ts";
+import { IS_ABRIDGED, sampleRows } from "../../abridged.ts";
 import { connectPostgres, lacksPostgres, query } from "./servers.ts";
 
 const SEEDS = IS_ABRIDGED ? 3 : 30;
@@ -59,7 +59,7 @@ describe("the isolation levels of a simulated Postgres", { skip: lacksPostgres }
   before(async () => (db = await startPostgres({ setUp: (url) => query(SCHEMA, url) })));
   after(() => db.stop());
 
-  for (const { name, allowedAt, transact, findHarm } of ANOMALIES) {
+  for (const { name, allowedAt, transact, findHarm } of sampleRows(ANOMALIES)) {
     for (const level of ["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]) {
       const isAllowed = allowedAt.includes(level);
       test(`${level} ${isAllowed ? "allows" : "prevents"} ${name}`, async () => {

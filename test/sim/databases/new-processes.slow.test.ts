@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { releaseTest } from "../../abridged.ts";
 import { ROOT } from "../../runner/find.ts";
 import { lacksPostgres, lacksRedis } from "./servers.ts";
 
@@ -40,21 +41,25 @@ for (const { name, skip } of [
 
 const lacksJest = !existsSync(JEST) && "Jest is missing: run npm ci --prefix .ci/runtimes";
 
-test("both databases run under a default Jest", { skip: lacksPostgres || lacksRedis || lacksJest }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-jest-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  mkdirSync(join(folder, "node_modules"));
-  symlinkSync(ROOT, join(folder, "node_modules/quorate"));
-  writeFileSync(join(folder, "package.json"), "{}");
-  writeFileSync(
-    join(folder, "databases.test.js"),
-    `const { simulate, startPostgres, startRedis } = require("quorate/sim");
+releaseTest(
+  "both databases run under a default Jest",
+  { skip: lacksPostgres || lacksRedis || lacksJest },
+  async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-jest-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    mkdirSync(join(folder, "node_modules"));
+    symlinkSync(ROOT, join(folder, "node_modules/quorate"));
+    writeFileSync(join(folder, "package.json"), "{}");
+    writeFileSync(
+      join(folder, "databases.test.js"),
+      `const { simulate, startPostgres, startRedis } = require("quorate/sim");
     test("a run has both", async () => {
       const [db, cache] = [await startPostgres(), await startRedis()];
       await simulate({ nodes: 0, seeds: 1, faults: [], seconds: 0, processes: { db, cache } });
       await Promise.all([db.stop(), cache.stop()]);
     }, 600_000);`,
-  );
-  const { stderr } = await node([JEST, "-i", "--transform={}", "--cacheDirectory=cache"], folder);
-  assert.match(stderr, /Tests: +1 passed/u);
-});
+    );
+    const { stderr } = await node([JEST, "-i", "--transform={}", "--cacheDirectory=cache"], folder);
+    assert.match(stderr, /Tests: +1 passed/u);
+  },
+);

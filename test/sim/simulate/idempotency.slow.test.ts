@@ -2,30 +2,34 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromReducer, keyed, QuorateError, watchQuery } from "quorate";
 import { findFailure } from "quorate/sim";
+import { IS_ABRIDGED, releaseTest } from "../../abridged.ts";
 
 const reducer = { version: 1, initial: 0, apply: (sum: number, add: number) => [sum + add, sum + add] };
 const counter = fromReducer({ name: "counter", ...reducer });
 const counters = keyed(fromReducer({ name: "counters", ...reducer }));
 
-test("a client that repeats its calls with an idempotency key counts each once, under the default faults", async () => {
-  const count =
-    (targetOf) =>
-    async (q, { isLoaded }) => {
-      // After a crash, the client begins again at its first key.
-      for (let number = 1; isLoaded() && number <= 50;) {
-        try {
-          assert.equal(await targetOf(q).call(1, { idempotencyKey: `call ${number}`, timeoutMs: 500 }), number);
-          number++;
-        } catch (error) {
-          if (!(error instanceof QuorateError) || error.code === "REFUSED") throw error;
+releaseTest(
+  "a client that repeats its calls with an idempotency key counts each once, under the default faults",
+  async () => {
+    const count =
+      (targetOf) =>
+      async (q, { isLoaded }) => {
+        // After a crash, the client begins again at its first key.
+        for (let number = 1; isLoaded() && number <= 50;) {
+          try {
+            assert.equal(await targetOf(q).call(1, { idempotencyKey: `call ${number}`, timeoutMs: 500 }), number);
+            number++;
+          } catch (error) {
+            if (!(error instanceof QuorateError) || error.code === "REFUSED") throw error;
+          }
         }
-      }
-    };
-  const clients = [count((q) => q.machine(counter)), count((q) => q.keyed(counters).at("a"))];
-  const options = { seeds: 2, seconds: 3, shrinkSeconds: 0, print: () => undefined };
-  const { failure } = await findFailure({ ...options, machines: [counter, counters], clients });
-  assert.equal(failure, null, failure?.text);
-});
+      };
+    const clients = [count((q) => q.machine(counter)), count((q) => q.keyed(counters).at("a"))];
+    const options = { seeds: 2, seconds: 3, shrinkSeconds: 0, print: () => undefined };
+    const { failure } = await findFailure({ ...options, machines: [counter, counters], clients });
+    assert.equal(failure, null, failure?.text);
+  },
+);
 
 test("named commands meet the faults of calls, and their appends arrive once and in order", async () => {
   const till = fromReducer({
@@ -69,7 +73,7 @@ test("named commands meet the faults of calls, and their appends arrive once and
   const options = { machines: [till], seconds: 3, shrinkSeconds: 0, print: () => undefined };
   const withKeys = await findFailure({
     ...options,
-    seeds: 2,
+    seeds: IS_ABRIDGED ? 1 : 2,
     clients: [ringer((number) => ({ idempotencyKey: `${number}` })), follower],
   });
   assert.equal(withKeys.failure, null, withKeys.failure?.text);

@@ -4,6 +4,7 @@ import { QuorateError } from "@quorate/base";
 import { operation } from "@quorate/kv";
 import { keyed } from "@quorate/keyed";
 import { fromReducer, refuse, type Room } from "@quorate/machine";
+import { IS_ABRIDGED, releaseTest } from "../../abridged.ts";
 import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import type { Quorate } from "@quorate/sdk";
 import { type SimulationOptions, findFailure } from "@quorate/sim";
@@ -68,7 +69,7 @@ const right = bank(async (q, from, to, count) => {
   });
 });
 
-test("transactions between rooms keep the sum under faults and moves", async () => {
+releaseTest("transactions between rooms keep the sum under faults and moves", async () => {
   for (const options of [{ seeds: 2 }, { seeds: 1, faults: ["move"] as const }])
     assert.equal((await findFailure({ ...right, ...options })).failure?.text, undefined);
 });
@@ -332,7 +333,7 @@ test("rooms are upgraded under faults, and a wrong upgrade is found", async () =
   const options = { ...transfers, invariants: [total], settleSeconds: 0 };
   const added = keyed(fromReducer({ ...tally.reducer, name: "added" }));
   const next = [inCents((sum) => sum * 100), tally, added];
-  assert.equal((await findFailure({ ...options, next, seeds: 2 })).failure?.text, undefined);
+  assert.equal((await findFailure({ ...options, next, seeds: IS_ABRIDGED ? 1 : 2 })).failure?.text, undefined);
 
   const find = async (rooms: NonNullable<SimulationOptions["machines"]>[number]) =>
     (await findFailure({ ...options, next: [rooms, tally], replay: { seed: 1, faults: [], calls: null } })).failure!

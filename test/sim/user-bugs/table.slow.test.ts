@@ -18,7 +18,7 @@ const LISTED = process.env.LIST_FAULTS ? { faults: APPLICATION_FAULTS } : {};
 
 test("with its default runs, the simulator finds the bugs that users make, and passes their fixes", async (t) => {
   assert.ok(BUGS.every(({ seed = 1 }) => seed <= DEFAULT_SEEDS));
-  for (const { bug, program, seed = 1 } of sampleRows(BUGS, 8)) {
+  for (const { bug, program, seed = 1 } of sampleRows(BUGS)) {
     await t.test(bug, async () => {
       const quiet = { shrinkSeconds: 0, print: () => undefined, ...LISTED };
       // The default runs include this seed. Trying it first saves the runs before it, until the timing changes.

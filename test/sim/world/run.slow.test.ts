@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { configOf, type Fault, FAULT_KINDS, type RunConfig, runOnce, scheduleOf } from "@quorate/sim";
+import { releaseTest } from "../../abridged.ts";
 
 const wishes = { seconds: 3, nodes: 3, without: [], plant: "none" } as const;
 const calm: RunConfig = { ...configOf(1, wishes), kinds: [], spares: 1, kvClients: 2, lockClients: 2, thinkMs: 50 };
@@ -43,7 +44,7 @@ test("what happens before a fault does not depend on it", async () => {
   assert.equal(hashes.size, 4);
 });
 
-test("five nodes agree too", async () => {
+releaseTest("five nodes agree too", async () => {
   const config = { ...light, nodes: 5, seconds: 4 };
   const faults = [{ kind: "isolate", gapMs: 1500, forMs: 1500, node: 2, peer: 0, randomBits: 5 } as const];
   assert.equal((await runOnce(config, 3, faults)).violation, null);

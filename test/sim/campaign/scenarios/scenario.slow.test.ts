@@ -31,9 +31,15 @@ function planWithOneWorkload(scenario) {
 
 // Campaigns repeat every 25th run, and so check the other scenarios.
 const REPEATED = IS_ABRIDGED ? [] : ["standby", "health", "links"];
+/** Each CI run has the failover below, `cluster/sites.slow.test.ts` and `client/overload.test.ts` in their place. */
+const FOR_RELEASE = new Set(["losses", "sites", "overload"]);
 
-for (const { name } of SCENARIOS.filter((scenario) => !REPEATED.includes(scenario.name)))
-  test(`a run of the scenario ${name} meets faults and violates nothing`, () => runCleanly(planWithOneWorkload(name)));
+for (const { name } of SCENARIOS.filter((scenario) => !REPEATED.includes(scenario.name))) {
+  const declare = FOR_RELEASE.has(name) ? releaseTest : test;
+  void declare(`a run of the scenario ${name} meets faults and violates nothing`, () =>
+    runCleanly(planWithOneWorkload(name)),
+  );
+}
 
 for (const name of REPEATED)
   test(`a run of the scenario ${name} meets faults, violates nothing, and is the same twice`, async () => {
