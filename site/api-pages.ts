@@ -1,5 +1,5 @@
 /** Writes the reference of the API as Markdown: one page for each of `TOPICS`, and an index. */
-import { format } from "prettier";
+import { format } from "oxfmt";
 import type { Symbol } from "typescript/sync";
 import { ApiReader, type Declaration, isFunctionWithExample, type Item, type Member } from "./api-reader.ts";
 import { LEFT_OUT, RECEIVERS, type Topic, TOPICS } from "./api-topics.ts";
@@ -199,11 +199,13 @@ async function declarationsText(
   return paragraphs(...(await Promise.all(texts)));
 }
 
-/** Prettier formats only whole statements, so a signature becomes a method of a class, and a head gets a body. */
+/** The formatter takes only whole statements, so a signature becomes a method of a class, and a head gets a body. */
 async function formatted(kind: Item["kind"], code: string): Promise<string> {
   if (!code.includes("\n") && code.length <= WIDTH) return code.trim();
   const statement = { function: `declare class C {\n${code}\n}`, object: `${code} {}`, other: code }[kind];
-  const text = (await format(statement, { parser: "typescript", printWidth: WIDTH })).trim();
+  const result = await format("signature.ts", statement, { printWidth: WIDTH });
+  if (result.errors[0] !== undefined) throw new Error(`cannot format ${code}: ${result.errors[0].message}`);
+  const text = result.code.trim();
   if (kind === "function") return text.split("\n").slice(1, -1).join("\n").replaceAll(/^ {2}/gmu, "");
   return kind === "object" ? text.replace(/\s*\{\}$/u, "") : text;
 }

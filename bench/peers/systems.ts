@@ -18,7 +18,15 @@ const SHOP_OPERATIONS = ["change", "transfer"] as const;
 
 export interface Load {
   readonly operation:
-    "put" | "get" | "lock" | "http-lock" | "call" | "watch" | "insert" | "update" | (typeof SHOP_OPERATIONS)[number];
+    | "put"
+    | "get"
+    | "lock"
+    | "http-lock"
+    | "call"
+    | "watch"
+    | "insert"
+    | "update"
+    | (typeof SHOP_OPERATIONS)[number];
   readonly connections: number;
   /** The number of keyed groups. The default is that of three nodes, 1. With more, each transfer uses two. */
   readonly groups?: number;

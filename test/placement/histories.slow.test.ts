@@ -9,7 +9,18 @@ const NODES_MAX = 8;
 
 interface Event {
   readonly kind:
-    "stop" | "start" | "drain" | "leave" | "stay" | "join" | "wipe" | "replace-disk" | "cut" | "heal" | "load" | "zone";
+    | "stop"
+    | "start"
+    | "drain"
+    | "leave"
+    | "stay"
+    | "join"
+    | "wipe"
+    | "replace-disk"
+    | "cut"
+    | "heal"
+    | "load"
+    | "zone";
   readonly index: number;
   readonly thenMs: number;
 }

@@ -25,7 +25,7 @@ const GIB = 1024 * MIB;
 /** Well below what a connection takes. A larger message would be refused each time that it is sent. */
 const MESSAGE_BYTES_MAX = 16 * MIB;
 
-// prettier-ignore
+// oxfmt-ignore
 export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
   log: {
     // With longer ticks, calls time out before an election begins.

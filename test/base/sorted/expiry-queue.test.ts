@@ -4,7 +4,10 @@ import { ExpiryQueue } from "@quorate/base";
 import * as fc from "fast-check";
 
 type Operation =
-  readonly ["add", number] | readonly ["renew", number, number] | readonly ["end", number] | readonly ["take", number];
+  | readonly ["add", number]
+  | readonly ["renew", number, number]
+  | readonly ["end", number]
+  | readonly ["take", number];
 
 test("the earliest expiry and what is taken are those of a plain list, whatever was renewed or ended meanwhile", async () => {
   const operation: fc.Arbitrary<Operation> = fc.oneof(

@@ -49,7 +49,11 @@ export interface LockRequest extends Wish {
 export type LockRequests = readonly LockRequest[];
 
 export type Outcome =
-  "made" | "busy" | "permits-differ" | "secret-in-use" | `${"waiters" | "claims-per-session" | "locks" | "leases"}-max`;
+  | "made"
+  | "busy"
+  | "permits-differ"
+  | "secret-in-use"
+  | `${"waiters" | "claims-per-session" | "locks" | "leases"}-max`;
 
 /** The locks and lock requests of the cluster itself, which count towards the limits. */
 export interface Foreign {

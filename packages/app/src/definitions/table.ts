@@ -16,7 +16,8 @@ type FieldOf<Row, Value> = { [Field in keyof Row]-?: Row[Field] extends Value ? 
 type FirstField<I> = I extends readonly [infer Field, ...unknown[]] ? Field : I;
 type UpToFour<Field> = readonly [Field, Field?, Field?, Field?];
 type NamedIndex<Row> =
-  UpToFour<FieldOf<Row, Scalar | Date>> | { readonly unique: UpToFour<FieldOf<Row, Scalar | Date>> };
+  | UpToFour<FieldOf<Row, Scalar | Date>>
+  | { readonly unique: UpToFour<FieldOf<Row, Scalar | Date>> };
 type FieldsByName<Named> = {
   readonly [Name in keyof Named]: Named[Name] extends { readonly unique: infer Fields } ? Fields : Named[Name];
 };

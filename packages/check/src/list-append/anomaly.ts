@@ -2,7 +2,13 @@ import { type ListTransaction, showTransaction } from "./transaction.ts";
 
 /** Anomalies that the reads of one key prove. */
 export type KeyAnomalyType =
-  "internal" | "garbage-read" | "duplicate-elements" | "G1a" | "G1b" | "lost-update" | "incompatible-order";
+  | "internal"
+  | "garbage-read"
+  | "duplicate-elements"
+  | "G1a"
+  | "G1b"
+  | "lost-update"
+  | "incompatible-order";
 
 export type CycleType = "G0" | "G1c" | "G-single" | "G2";
 

@@ -70,7 +70,9 @@ export function toEntries(tuples: readonly KeyTuple[]): readonly KvEntry[] {
  * `<` compares strings.
  */
 export type KvRange =
-  { readonly key: string } | { readonly prefix: string } | { readonly from: string; readonly end?: string };
+  | { readonly key: string }
+  | { readonly prefix: string }
+  | { readonly from: string; readonly end?: string };
 
 /**
  * Matches an unpaired surrogate. UTF-8 cannot encode it, so the replica would receive a different

@@ -247,7 +247,13 @@ export interface CompactDone {
 
 /** The result of an operation. Its `kind` is the same as that of the operation. */
 export type OperationDone =
-  PutDone | DeleteDone | CompareAndSetDone | IncrementDone | AppendDone | TransactionDone | RangeDone;
+  | PutDone
+  | DeleteDone
+  | CompareAndSetDone
+  | IncrementDone
+  | AppendDone
+  | TransactionDone
+  | RangeDone;
 export type Result = Refused | OperationDone | CompactDone;
 
 /** Reads a range as it was at revision `atRevision`; 0 reads the present state. */

@@ -7,7 +7,17 @@ import { diskFailed, diskFull, shortage, unreadable } from "./disk-errors.ts";
  */
 export interface DiskOperation {
   readonly kind:
-    "claim" | "list" | "remove" | "create" | "open" | "rename" | "write" | "truncate" | "sync" | "read" | "close";
+    | "claim"
+    | "list"
+    | "remove"
+    | "create"
+    | "open"
+    | "rename"
+    | "write"
+    | "truncate"
+    | "sync"
+    | "read"
+    | "close";
   readonly path: string;
   /** The position of a read, a write, or the sync of a `writeThrough`; 0 otherwise. */
   readonly position: number;

@@ -90,7 +90,13 @@ export interface LeaseRecord {
  * the engine returns them.
  */
 export type DurableRecord =
-  PromisedRecord | AcceptedRecord | MembersRecord | ChosenRecord | FaultyRecord | HeardRecord | LeaseRecord;
+  | PromisedRecord
+  | AcceptedRecord
+  | MembersRecord
+  | ChosenRecord
+  | FaultyRecord
+  | HeardRecord
+  | LeaseRecord;
 
 /**
  * The state of one group that recovery read from disk. An engine starts with it. In a new group, it

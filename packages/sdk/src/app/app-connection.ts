@@ -24,7 +24,9 @@ import { withPreparation } from "./tables/tenant-upkeep.ts";
 import type { Transaction } from "./transaction.ts";
 
 type Definition =
-  RoomDefinition<unknown, unknown, unknown> | TableDefinition<unknown, unknown, unknown> | QueueDefinition<unknown>;
+  | RoomDefinition<unknown, unknown, unknown>
+  | TableDefinition<unknown, unknown, unknown>
+  | QueueDefinition<unknown>;
 
 // `requireKind`, and the handles themselves, check these values.
 const DEFINITION_ARGUMENTS = { definition: argument.anything };

@@ -26,7 +26,14 @@ export interface FileSettings {
 
 export interface FileStep {
   readonly verb:
-    "creates" | "reads" | "writes to" | "truncates" | "syncs" | "renames" | "removes" | "sets attributes of";
+    | "creates"
+    | "reads"
+    | "writes to"
+    | "truncates"
+    | "syncs"
+    | "renames"
+    | "removes"
+    | "sets attributes of";
   readonly path: string;
   /** The old name in a rename. */
   readonly from?: string;

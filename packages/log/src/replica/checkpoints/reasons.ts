@@ -12,7 +12,16 @@ export type PlannedReason =
 
 /** Why a checkpoint is taken. `docs/internals/protocol-storage.md` explains each, and a replica counts them. */
 export type CheckpointReason =
-  PlannedReason | "entries" | "bytes" | "retry" | "backup" | "peer" | "skip" | "join" | "damage" | "memory";
+  | PlannedReason
+  | "entries"
+  | "bytes"
+  | "retry"
+  | "backup"
+  | "peer"
+  | "skip"
+  | "join"
+  | "damage"
+  | "memory";
 
 /** Whether the reason is the amount of log since the last checkpoint. Nobody waits for such a checkpoint. */
 export function isRoutine(reason: CheckpointReason | null): boolean {

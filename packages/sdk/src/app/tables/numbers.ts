@@ -28,7 +28,8 @@ interface Use {
 
 /** `trial` has the uses of step 2, once that has run. `suspect` is the use that ended step 1; null in step 4. */
 export type Numbering =
-  { readonly kind: "count"; readonly trial: Uses | null } | { readonly kind: "skip"; readonly suspect: Use | null };
+  | { readonly kind: "count"; readonly trial: Uses | null }
+  | { readonly kind: "skip"; readonly suspect: Use | null };
 
 /** By `placeOf`. A tenant that is missing counts. */
 export type Numberings = ReadonlyMap<string, Numbering>;

@@ -24,7 +24,8 @@ export type TableWhere<Row, Fields> = Fields extends readonly [infer First exten
       })
     | ({
         readonly [Field in First]-?:
-          NonNullable<Row[First]> | (Row[First] extends NonNullable<Row[First]> ? never : typeof MISSING);
+          | NonNullable<Row[First]>
+          | (Row[First] extends NonNullable<Row[First]> ? never : typeof MISSING);
       } & TableWhere<Row, Rest>)
   : unknown;
 
@@ -89,7 +90,8 @@ export interface TableHandle<Row, Key, Indexed, Done = Promise<void>, Named = un
     key: Key,
     changes: {
       readonly [Field in keyof Row]?:
-        Exclude<Row[Field], undefined> | (undefined extends Row[Field] ? typeof MISSING : never);
+        | Exclude<Row[Field], undefined>
+        | (undefined extends Row[Field] ? typeof MISSING : never);
     },
   ): Done;
   /** Adds a record, or replaces the one with the same key. */

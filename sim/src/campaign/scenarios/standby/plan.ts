@@ -21,7 +21,15 @@ export interface Plan {
   readonly isAutomatic: boolean;
   /** What comes first. See `preludes.ts`. */
   readonly prelude:
-    "none" | "faults" | "switchover" | "gap" | "stale votes" | "straggler" | "uneven" | "late mark" | "new replica";
+    | "none"
+    | "faults"
+    | "switchover"
+    | "gap"
+    | "stale votes"
+    | "straggler"
+    | "uneven"
+    | "late mark"
+    | "new replica";
   /** Whether the climax comes in the middle of a switchover. */
   readonly isSwitching: boolean;
   /** Whether that is just when the first group has moved, so that both sites have voters. */

@@ -11,7 +11,11 @@ import { findBinding, realProcess } from "../real-process.ts";
 import type { TcpAddress, TcpStack } from "../tcp-stack.ts";
 
 type StreamField =
-  "kReadBytesOrError" | "kArrayBufferOffset" | "kBytesWritten" | "kLastWriteWasAsync" | "kLastWriteErr";
+  | "kReadBytesOrError"
+  | "kArrayBufferOffset"
+  | "kBytesWritten"
+  | "kLastWriteWasAsync"
+  | "kLastWriteErr";
 type StreamBinding = Record<StreamField, number> & { readonly streamBaseState: Int32Array };
 
 /** A connect, a write, a shutdown or a lookup. */
