@@ -46,6 +46,3 @@ declare var TextDecoder: {
   readonly prototype: TextDecoder;
   new (label?: string, options?: { readonly fatal?: boolean; readonly ignoreBOM?: boolean }): TextDecoder;
 };
-
-declare function atob(data: string): string;
-declare function btoa(data: string): string;
