@@ -136,9 +136,9 @@ export class Executor {
   #draft: Draft | null = null;
   /** The position of an entry that has changed no data, and was passed while a draft was open. */
   #unsavedPosition: string | null = null;
+  #hasNewRefusal = false;
 
-  /** @param native - a second connection, to any database. */ #hasNewRefusal = false;
-
+  /** @param native - a second connection, to any database. */
   constructor(db: Connection, native: Connection, slow: SlowCommands) {
     this.#slow = slow;
     this.#db = db;
