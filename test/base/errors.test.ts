@@ -30,18 +30,17 @@ test("an error carries code, outcome, request and detail", () => {
 test("the fields of an error can also be given by position", () => {
   const fields = { detail: { slot: 3 }, request: { session: 1, number: 2 }, cause: new Error("below") };
   assert.deepEqual(
-    new QuorateError("REFUSED", "words", {
-      outcome: "applied",
-      detail: fields.detail,
-      request: fields.request,
-      cause: fields.cause,
-      reason: "key-reused",
-    }),
+    new QuorateError("REFUSED", "applied", "words", fields.detail, fields.request, fields.cause, "key-reused"),
     new QuorateError("REFUSED", "words", { outcome: "applied", ...fields, reason: "key-reused" }),
   );
-  const shortest = new QuorateError("DEADLINE", "words", { outcome: "unknown" });
+  const shortest = new QuorateError("DEADLINE", "unknown", "words");
   assert.deepEqual(shortest, new QuorateError("DEADLINE", "words", { outcome: "unknown" }));
   assert.deepEqual([shortest.detail, shortest.request, shortest.reason], [{}, null, null]);
+});
+
+test("a caught error may stand in the position of the message", () => {
+  const { message, outcome } = new QuorateError("REFUSED", "not-applied", new Error("boom"));
+  assert.deepEqual({ message, outcome }, { message: "Error: boom", outcome: "not-applied" });
 });
 
 test("a message that reads like an outcome is still the message", () => {

@@ -38,8 +38,8 @@ const REFUSALS = [
 const FLAGS = ["--cluster", "errors", "--groups", "2", "--actors"];
 const options = { skip: withoutHistory(LAST_RELEASE) };
 
-/** Starts a node of each named release. Returns both releases, with machines that refuse on demand. */
-async function start(t: TestContext, ...names: readonly ("old" | "present")[]) {
+/** Starts a node of each named release, or pair of releases. Returns both releases, with machines that refuse on demand. */
+async function start(t: TestContext, ...names) {
   const folder = mkdtempSync(join(ROOT, "quorate-test-"));
   const withDesks = (name: string, release: Release): Release => {
     const machines = join(folder, `${name}.mjs`);
@@ -55,7 +55,11 @@ async function start(t: TestContext, ...names: readonly ("old" | "present")[]) {
     await nodes.killAll();
     rmSync(folder, { recursive: true });
   });
-  await Promise.all(names.map((name, index) => nodes.start(index + 1, releases[name])));
+  const releaseOf = (name) =>
+    typeof name === "string"
+      ? releases[name]
+      : { ...releases[name.ofNode], machines: releases[name.ofMachines].machines };
+  await Promise.all(names.map((name, index) => nodes.start(index + 1, releaseOf(name))));
   return { nodes, ...releases };
 }
 
@@ -176,6 +180,37 @@ test("the last release's client, actor callers and workers get the fields of tod
   await checkActors(nodes, present, old);
   await checkActors(nodes, old, present);
 });
+
+for (const [ofNode, ofMachines] of [
+  ["old", "present"],
+  ["present", "old"],
+])
+  test(
+    `the ${ofNode} node keeps the refusals of queries whose file imports the ${ofMachines} package`,
+    options,
+    async (t) => {
+      const { nodes, ...releases } = await start(t, { ofNode, ofMachines });
+      const library = await releases.present.library();
+      const { desk } = await import(pathToFileURL(releases.present.machines).href);
+      await using q = library.connect(nodes.endpoints);
+      for (const refusal of REFUSALS)
+        await assertRefused("a query", q.machine(desk).check([refusal.reason, refusal.refused ?? null]), refusal);
+
+      const old = await releases.old.library();
+      await using oldQ = old.connect(nodes.endpoints);
+      for (const [client, { QuorateError }] of [
+        [q, old],
+        [oldQ, library],
+      ]) {
+        const { detail } = await client
+          .machine(desk)
+          .check(["no", NO_FUNDS])
+          .catch((error) => error);
+        const reworded = new QuorateError("REFUSED", "not-applied", "other words", detail);
+        assert.deepEqual(reworded.refused, NO_FUNDS, "the other copy of the package rewords the error");
+      }
+    },
+  );
 
 test("nodes of both releases forward each other's refusals", options, async (t) => {
   const { nodes, old, present } = await start(t, "old", "present");

@@ -161,10 +161,13 @@ export type Detail = Readonly<Record<string, string | number>>;
 
 /** A hidden key of a `Detail`, so that an error which is reworded with the same `detail` keeps its refusal. */
 const REFUSAL: unique symbol = /* @__PURE__ */ Symbol.for("quorate.refusal-fields");
+/** The hidden key of the error's `refused`. A copy of 0.9.0 in the same process reads and writes only this one. */
+const REFUSED: unique symbol = /* @__PURE__ */ Symbol.for("quorate.refusal-of-detail");
 
 /** Returns the `detail` of a `REFUSED` error. The error gets its `refused` from there. */
 export function detailWithRefusal(detail: Detail, refusal: RefusalFields): Detail {
-  return Object.defineProperty({ ...detail, reason: refusal.reason }, REFUSAL, { value: refusal });
+  const hidden = { [REFUSAL]: { value: refusal }, [REFUSED]: { value: refusal.refused ?? undefined } };
+  return Object.defineProperties({ ...detail, reason: refusal.reason }, hidden);
 }
 
 /** Returns null unless a machine or an actor has refused the request. */
@@ -205,7 +208,8 @@ type PositionalArguments = [
 ];
 
 function nameArguments(given: NamedArguments | PositionalArguments): NamedArguments {
-  if (typeof given[1] === "object") return given as NamedArguments;
+  // In JavaScript, the message may be a caught error.
+  if (typeof given[1] === "object" && given[1] !== null && !(given[1] instanceof Error)) return given as NamedArguments;
   const [outcome, message, detail, request, cause, reason] = given as PositionalArguments;
   return [message, { outcome, detail, request, cause, reason }];
 }
@@ -259,8 +263,8 @@ export class QuorateError extends Error {
     this.outcome = outcome;
     this.request = request;
     this.detail = detail;
-    const refused = refusalOf(this)?.refused ?? null;
-    if (refused !== null) this.refused = refused;
+    const refused = (detail as { readonly [REFUSED]?: Refusal } | null)?.[REFUSED];
+    if (refused !== undefined) this.refused = refused;
     // It is not enumerable, so that users do not find it in a printed error.
     if (innerReason !== null) Object.defineProperty(this, "innerReason", { value: innerReason });
   }

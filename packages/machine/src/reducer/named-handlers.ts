@@ -4,8 +4,8 @@
  * A named message is the pair `[name, argument]`. Any other message goes to the reducer's own `apply` or `query`.
  * Schemas run where `checkCommand` does: the log stores none of their words, which differ between versions of a library.
  */
-import { mistakeOfReducer, requireSynchronous, type Schema, splitRefusal, validate } from "@quorate/base";
-import { refusalTextOf, refusedQueryError } from "../contract/refusal-text.ts";
+import { mistakeOfReducer, QuorateError, REFUSAL_MARK, requireSynchronous, type Schema, validate } from "@quorate/base";
+import { refusalTextOf } from "../contract/refusal-text.ts";
 import type { At, Shape } from "../contract/shape.ts";
 import type { MachineDefinition } from "../contract/state-machine.ts";
 import type { ReducerDefinition, Room, RoomView } from "./definition.ts";
@@ -78,7 +78,9 @@ function joinQueries(given: GivenReducer): Pick<GivenReducer, "query"> & ChecksQ
         return handler(state, (query as Pair)[1], room);
       } catch (error) {
         const refusal = refusalTextOf(error);
-        throw refusal === null ? error : refusedQueryError(splitRefusal(refusal));
+        if (refusal === null) throw error;
+        // A node of 0.9.0 may run this machine, and passes on only the message. Later nodes decode it in `queryError`.
+        throw new QuorateError("REFUSED", REFUSAL_MARK + refusal, { outcome: "not-applied" });
       }
     },
     checkQuery(query) {
