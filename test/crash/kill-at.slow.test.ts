@@ -8,6 +8,7 @@ import { after, before, describe, test } from "node:test";
 import { checkByRevision } from "@quorate/check";
 import { connect, startTestCluster, type TestCluster } from "quorate";
 
+import { releaseTest } from "../abridged.ts";
 import { until } from "../../bench/sites/local-sites.ts";
 import { BIN, quorate } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
@@ -130,7 +131,7 @@ describe("a process that is killed at the worst moment, under load", () => {
     await killAt((leader % 3) + 1, snapshots, /\.snap$/);
   });
 
-  test("while a snapshot comes from a peer, twice, and when it is just installed", async () => {
+  releaseTest("while a snapshot comes from a peer, twice, and when it is just installed", async () => {
     const leader = await settled(cluster);
     const away = (leader % 3) + 1;
     await cluster.kill(away);
@@ -145,45 +146,51 @@ describe("a process that is killed at the worst moment, under load", () => {
     await cluster.start(away);
   });
 
-  test("a restore that is killed leaves nothing that starts by itself; restored anew, all of it is there", async () => {
-    await load.stop();
-    const file = join(folder, "saved");
-    const data = join(folder, "restored");
-    const saved = await quorate(["snapshot", "save", file, "--endpoints", cluster.endpoints.join(",")]);
-    assert.equal(saved.code, 0, saved.stderr);
-    const restore = ["snapshot", "restore", file, "--data", data, "--cluster", "other"];
-    for (const [node, name] of [
-      ["1", /^snapshot$/],
-      ["2", /^identity/],
-      ["3", /^identity/],
-    ] as const) {
-      const seen = appears(join(data, node), name);
-      const child = spawn(process.execPath, [BIN, ...restore], { stdio: "ignore" });
-      await seen;
-      child.kill("SIGKILL");
-      await once(child, "exit");
-      const again = await quorate(restore);
-      assert.match(again.stderr, /is not empty/);
-      rmSync(data, { recursive: true });
-    }
-    assert.equal((await quorate(restore)).code, 0);
-    const started = await startTestCluster({ data, cluster: "other" });
-    const [before, next] = [connect(cluster.endpoints), connect(started.endpoints)];
-    try {
-      const all = async ({ kv }: typeof next): Promise<string[]> => {
-        const rows: string[] = [];
-        for await (const { key, text, modRevision } of kv.scan({ from: "" }))
-          rows.push(`${key} ${text} ${modRevision}`);
-        return rows;
-      };
-      assert.deepEqual(await all(next), await all(before));
-    } finally {
-      await Promise.all([before.close(), next.close()]);
-      await started.stop();
-    }
-  });
+  releaseTest(
+    "a restore that is killed leaves nothing that starts by itself; restored anew, all of it is there",
+    async () => {
+      await load.stop();
+      const file = join(folder, "saved");
+      const data = join(folder, "restored");
+      const saved = await quorate(["snapshot", "save", file, "--endpoints", cluster.endpoints.join(",")]);
+      assert.equal(saved.code, 0, saved.stderr);
+      const restore = ["snapshot", "restore", file, "--data", data, "--cluster", "other"];
+      for (const [node, name] of [
+        ["1", /^snapshot$/],
+        ["2", /^identity/],
+        ["3", /^identity/],
+      ] as const) {
+        const seen = appears(join(data, node), name);
+        const child = spawn(process.execPath, [BIN, ...restore], { stdio: "ignore" });
+        await seen;
+        child.kill("SIGKILL");
+        await once(child, "exit");
+        const again = await quorate(restore);
+        assert.match(again.stderr, /is not empty/);
+        rmSync(data, { recursive: true });
+      }
+      assert.equal((await quorate(restore)).code, 0);
+      const started = await startTestCluster({ data, cluster: "other" });
+      const [before, next] = [connect(cluster.endpoints), connect(started.endpoints)];
+      try {
+        const all = async ({ kv }: typeof next): Promise<string[]> => {
+          const rows: string[] = [];
+          for await (const { key, text, modRevision } of kv.scan({ from: "" }))
+            rows.push(`${key} ${text} ${modRevision}`);
+          return rows;
+        };
+        assert.deepEqual(await all(next), await all(before));
+      } finally {
+        await Promise.all([before.close(), next.close()]);
+        await started.stop();
+      }
+    },
+  );
 
   test("after all of it every acknowledged write is in every replica, and the history is linearizable", async () => {
+    // In an abridged run, the load is still running, and a slow disk may have taken few writes so far.
+    await until("enough writes", async () => load.acknowledgedMs.length > 1_000);
+    await load.stop();
     assert.notEqual(await caughtUp(cluster, performance.now() + SETTLE_MS), 0, "the replicas did not catch up");
     const complaints: string[] = [];
     assert.equal(await lostWrites(cluster, load.operations, complaints), 0);

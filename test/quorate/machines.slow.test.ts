@@ -5,32 +5,36 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, fromReducer, freePorts, type NodeEvent, startTestCluster } from "quorate";
 
+import { releaseTest } from "../abridged.ts";
 import { loadMachines } from "../../packages/cli/src/shared/load-machines.ts";
 import { quorate as command } from "./command.ts";
 import { killLeader } from "./kill-leader.ts";
 import { counter } from "./counter-machine.ts";
 
-test("a cluster runs the machines of a file, and a watch yields their latest state after the leader was killed", async () => {
-  await using cluster = await startTestCluster({ machines: [new URL("./counter-machine.ts", import.meta.url)] });
-  await using quorate = connect(cluster.endpoints);
-  const client = quorate.machine(counter);
-  assert.equal(await client.call(2), "count is 2");
-  assert.equal(await client.read(), 2);
-  const seen: number[] = [];
-  for await (const count of client.watch()) {
-    // After a lost connection, the present state is yielded again.
-    if (count === seen.at(-1)) continue;
-    seen.push(count);
-    if (count === 7) break;
-    await killLeader(cluster, quorate);
-    assert.equal(await client.call(5), "count is 7");
-  }
-  assert.deepEqual(seen, [2, 7]);
-});
+releaseTest(
+  "a cluster runs the machines of a file, and a watch yields their latest state after the leader was killed",
+  async () => {
+    await using cluster = await startTestCluster({ machines: [new URL("./counter-machine.ts", import.meta.url)] });
+    await using quorate = connect(cluster.endpoints);
+    const client = quorate.machine(counter);
+    assert.equal(await client.call(2), "count is 2");
+    assert.equal(await client.read(), 2);
+    const seen: number[] = [];
+    for await (const count of client.watch()) {
+      // After a lost connection, the present state is yielded again.
+      if (count === seen.at(-1)) continue;
+      seen.push(count);
+      if (count === 7) break;
+      await killLeader(cluster, quorate);
+      assert.equal(await client.call(5), "count is 7");
+    }
+    assert.deepEqual(seen, [2, 7]);
+  },
+);
 
 test("a slow watcher gets the newest state, and a command that cannot be encoded gets a QuorateError", async () => {
   const machines = [new URL("./counter-machine.ts", import.meta.url)];
-  await using cluster = await startTestCluster({ nodes: 1, machines });
+  await using cluster = await startTestCluster({ nodes: 1, groups: 1, machines });
   await using quorate = connect(cluster.endpoints);
   const client = quorate.machine(counter);
   const seen: number[] = [];
@@ -49,7 +53,7 @@ test("a slow watcher gets the newest state, and a command that cannot be encoded
 
 test("a careless CommonJS machine gets errors that say why, and its node keeps running", async () => {
   const file = new URL("./careless-machine.cjs", import.meta.url);
-  await using cluster = await startTestCluster({ nodes: 1, machines: [file] });
+  await using cluster = await startTestCluster({ nodes: 1, groups: 1, machines: [file] });
   await using quorate = connect(cluster.endpoints);
   const client = quorate.machine(
     fromReducer<null, string, number>({ name: "careless", version: 1, initial: null, apply: () => [null, 0] }),
@@ -65,6 +69,7 @@ test("a careless CommonJS machine gets errors that say why, and its node keeps r
 test("a watch asks for the events after the last one that was delivered", async () => {
   await using cluster = await startTestCluster({
     nodes: 1,
+    groups: 1,
     machines: [new URL("./counter-machine.ts", import.meta.url)],
   });
   await using quorate = connect(cluster.endpoints);

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connect, room, startTestCluster } from "quorate";
+import { releaseTest } from "../abridged.ts";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { bundleSource } from "../server/app/bundle-source.ts";
 import { limitMs } from "../real-time.ts";
@@ -44,7 +45,7 @@ function runnersOf(cluster) {
   return pids.map(Number).filter((pid) => nodes.includes(readProcess(pid)?.parent));
 }
 
-test(
+releaseTest(
   "hangs and killed runners harm no other call while a node is down, and a deploy cures them",
   ON_LINUX,
   async () => {
