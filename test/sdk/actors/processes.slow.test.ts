@@ -17,7 +17,7 @@ test("actors over HTTP", async (t) => {
   await using q = connect(cluster.endpoints);
   const workers = await Promise.all(
     [1, 2].map(async () => {
-      const child = spawn(process.execPath, ["--import", "tsx", WORKER, ...cluster.endpoints], {
+      const child = spawn(process.execPath, [WORKER, ...cluster.endpoints], {
         stdio: ["ignore", "pipe", "inherit"],
       });
       t.after(() => child.kill("SIGKILL"));
@@ -68,7 +68,7 @@ test("actors over HTTP", async (t) => {
 
 test("the manual's registers are converted to a ring, and the command changes its stores", async (t) => {
   const names = ["east", "west", "north", "south"];
-  const clusters = await Promise.all(names.map(() => startTestCluster({ nodes: 1 })));
+  const clusters = await Promise.all(names.map(() => startTestCluster({ nodes: 1, groups: 1 })));
   t.after(() => Promise.all(clusters.map((cluster) => cluster.stop())));
   const sites = clusters.map(({ endpoints }) => endpoints);
   await using folder = exampleFolder();
@@ -84,7 +84,7 @@ test("the manual's registers are converted to a ring, and the command changes it
 });
 
 test("the example on the page on registers runs, and the commands use its registers", async (t) => {
-  const clusters = await Promise.all([1, 2, 3].map(() => startTestCluster({ nodes: 1 })));
+  const clusters = await Promise.all([1, 2, 3].map(() => startTestCluster({ nodes: 1, groups: 1 })));
   t.after(() => Promise.all(clusters.map((cluster) => cluster.stop())));
   const sites = clusters.map(({ endpoints }) => endpoints);
   await using folder = exampleFolder();

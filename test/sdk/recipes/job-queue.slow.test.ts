@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Job, jobQueue, operation, QuorateError, type WorkOptions } from "quorate";
 
+import { releaseTest } from "../../abridged.ts";
 import { cluster, quorate } from "./shared-cluster.ts";
 
 /** Resolves once no key of the queue is left, apart from the counter of its jobs. */
@@ -13,7 +14,7 @@ async function allDone(name: string): Promise<void> {
   await jobs.close();
 }
 
-test("workers continue after an outage of the whole cluster that lasted longer than any call", async () => {
+releaseTest("workers continue after an outage of the whole cluster that lasted longer than any call", async () => {
   const queue = jobQueue<string>(quorate, "patient");
   const stop = new AbortController();
   const done: string[] = [];

@@ -9,7 +9,7 @@ import { FakeLock } from "./fake-lock.ts";
 const HOUR_MS = 3_600_000;
 
 test("a job runs once per period over all machines, and again if the machine that ran it died", async () => {
-  await using cluster = await startTestCluster();
+  await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
   await using first = connect(cluster.endpoints);
   await using second = connect(cluster.endpoints);
   const hanging = `await quorate.oncePer(q, "report", ${HOUR_MS}, () => {

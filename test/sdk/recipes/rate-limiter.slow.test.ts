@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { connect, type Quorate, QuorateError, type RateLimiter, rateLimiter, startTestCluster } from "quorate";
 
 test("a limiter for each request, in many processes, counts exactly with about one write each", async (t) => {
-  await using cluster = await startTestCluster({ nodes: 1 });
+  await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
   await using quorate = connect(cluster.endpoints);
   const { kv } = quorate;
   let transactions = 0;

@@ -7,7 +7,7 @@ export let cluster: TestCluster;
 export let quorate: Quorate;
 
 before(async () => {
-  cluster = await startTestCluster();
+  cluster = await startTestCluster({ nodes: 1, groups: 1 });
   quorate = connect(cluster.endpoints);
 });
 after(async () => {
