@@ -7,6 +7,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { createNode, freePorts, type EmbeddedNode } from "quorate";
 import { connect, type QuorateLite } from "quorate/lite";
@@ -79,6 +81,7 @@ describe("in Chromium", { skip, timeout: 120_000 }, () => {
   test("a frozen tab keeps its lock, and a closed one gives it up", freezeAndClose);
   test("a page can use mode and ifAvailable", shareLock);
   test("a worker can hold a lock", holdInWorker);
+  test("a page can use all recipes, also if the browser does not trust its origin", useRecipes);
 });
 
 async function reload(entry: string): Promise<void> {
@@ -160,4 +163,47 @@ async function shareLock(): Promise<void> {
     run(page, `return q.lock.withLock("book", () => "ran", { mode: "${mode}", ifAvailable: true })`);
   assert.equal(await attempt("shared"), "ran");
   assert.equal(await attempt("exclusive"), null);
+}
+
+/** Uses each recipe once. */
+const RECIPES = `
+import * as quorate from "./browser.ts";
+const { announce, connect, discover, jobQueue, liveConfig, oncePer, rateLimiter, whileLeader } = quorate;
+export async function run(endpoint) {
+  const q = connect([endpoint]);
+  const seen = [];
+  await whileLeader(q, "tabs", () => void seen.push("leads"));
+  await oncePer(q, "report", 60_000, () => void seen.push("ran"));
+  await oncePer(q, "report", 60_000, () => void seen.push("ran twice"));
+  await announce(q, "tabs", "kitchen");
+  seen.push((await discover(q, "tabs")).pick());
+  await q.kv.put("config", '{"color":"blue"}');
+  seen.push((await liveConfig(q, "config", (document) => document)).current.color);
+  seen.push(await rateLimiter(q, "mails", { limit: 1, periodMs: 60_000 }).tryAcquire());
+  const queue = jobQueue(q, "mails");
+  await queue.add("ann");
+  const stop = new AbortController();
+  await queue.work(({ data }) => { seen.push(data); stop.abort(); }, { signal: stop.signal });
+  await q.close();
+  return seen;
+}`;
+
+async function useRecipes(): Promise<void> {
+  const { outputFiles } = await build({
+    stdin: { contents: RECIPES, resolveDir: fileURLToPath(new URL("../../packages/sdk/src", import.meta.url)) },
+    bundle: true,
+    format: "iife",
+    globalName: "program",
+    conditions: ["quorate-source"],
+    platform: "browser",
+    target: "es2025",
+    write: false,
+  });
+  await using page = await browser.newPage();
+  // Browsers have `randomUUID` only on pages with TLS, or from the same machine.
+  await page.addInitScript("delete Crypto.prototype.randomUUID");
+  await page.goto(`http://${endpoints[0]}/livez`);
+  await page.addScriptTag({ content: outputFiles[0]!.text });
+  const seen = await page.evaluate(`program.run("ws://${endpoints[0]}")`);
+  assert.deepEqual(seen, ["leads", "ran", "kitchen", "blue", true, "ann"]);
 }
