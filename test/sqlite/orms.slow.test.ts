@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect, startTestCluster } from "quorate";
 import { replicateSqlite, sqliteStore } from "quorate/sqlite";
+import { sampleRows } from "../abridged.ts";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { finished } from "../quorate/command.ts";
 
@@ -16,7 +17,7 @@ async function succeed(program: string, ...args: string[]) {
   assert.equal(code, 0, stdout + stderr);
 }
 
-for (const orm of ["drizzle", "kysely"]) {
+for (const orm of sampleRows(["drizzle", "kysely"])) {
   test(`a shop on ${orm} moves from a plain file to three processes that start together`, async () => {
     await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
     await using folder = exampleFolder();

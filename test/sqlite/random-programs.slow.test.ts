@@ -4,6 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { STORE_VERSIONS } from "@quorate/sdk";
 import { sqlCommand } from "quorate/sqlite";
+import { sampleRows } from "../abridged.ts";
 import { assertCoverage, seededRandom } from "../seeded-random.ts";
 import { storesOf } from "./stores.ts";
 import { startReplicas } from "./virtual-replicas.ts";
@@ -105,7 +106,7 @@ function runPlain(file: string, { statements, options: { foreignKeys = true } })
 test("random programs give the answers of plain SQLite, and equal digests however they are batched", async (t) => {
   const open = storesOf(t);
   const answers = new Set<string>();
-  for (let round = 0; round < 6; round++) {
+  for (const round of sampleRows([0, 1, 2, 3, 4, 5], 3)) {
     const random = seededRandom(round);
     const readAll = ["t", "u", "w", "f"].map((table) => [`SELECT * FROM ${table}`]);
     const calls = [

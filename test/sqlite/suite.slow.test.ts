@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { storeSuite } from "quorate/machine/suite";
 import { sqlCommand, sqliteStore } from "quorate/sqlite";
+import { IS_ABRIDGED } from "../abridged.ts";
 
 const CREATE =
   "CREATE TABLE IF NOT EXISTS t (key UNIQUE, at DEFAULT CURRENT_TIMESTAMP, noise DEFAULT (randomblob(4000)))";
@@ -12,5 +13,8 @@ function command(random: () => number) {
   return sqlCommand([[CREATE], [sql, [key]]], random() < 0.3 ? { idempotencyKey: `${key % 9}` } : {});
 }
 
-for (const { name, run } of storeSuite((folder) => sqliteStore(join(folder, "a.db")), { command, runs: 2 }))
+for (const { name, run } of storeSuite((folder) => sqliteStore(join(folder, "a.db")), {
+  command,
+  runs: IS_ABRIDGED ? 1 : 2,
+}))
   test(name, run);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import { patched, ROOT } from "../../../sim/src/campaign/mutants/plant.ts";
-import { IS_ABRIDGED, sampleRows } from "../../abridged.ts";
+import { IS_ABRIDGED, releaseTest } from "../../abridged.ts";
 import { runModel } from "../../model/registers/model.ts";
 import { assertCoverage, seededRandom } from "../../seeded-random.ts";
 
@@ -64,8 +64,8 @@ const BUGS = [
   },
 ];
 
-for (const bug of sampleRows(BUGS, 5))
-  test(`the model notices if ${bug.what}`, async (t) => {
+for (const bug of BUGS)
+  releaseTest(`the model notices if ${bug.what}`, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-planted-"));
     t.after(() => rmSync(folder, { recursive: true }));
     const outfile = join(folder, "model.mjs");
