@@ -45,6 +45,15 @@ test("a node with data asks for a collection of much garbage, and urgently if th
   assert.deepEqual([70, 80, 96].map(requestsAt), [[], [false], [true]]);
 });
 
+test("without memoryBytesMax, the data in memory gets a part of the heap, which shrinks as the heap fills", () => {
+  const budgetAt = (heapBytes: number): number => {
+    const live = { heapBytes, externalBytes: 0 };
+    const meter = { heapBytesMax: 1_000, machineBytes: 1e6, read: () => ({ live, present: live }) };
+    return new MemoryGuard(meter as never, 0, [], () => undefined).dataBytesMax(0);
+  };
+  assert.deepEqual([0, 200, 900].map(budgetAt), [500, 300, 100]);
+});
+
 /** A guard with a heap of 100 bytes, which has rested for ten seconds. */
 async function startResting() {
   const clock = new TestClock();

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { connect, freePorts, operation, type Quorate } from "quorate";
-import { sampleRows } from "../abridged.ts";
+import { releaseTest, sampleRows } from "../abridged.ts";
 import { BIN } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
 
@@ -102,7 +102,7 @@ for (const [name, { write, clear }] of sampleRows(Object.entries(LOADS))) {
 }
 
 /** Each load has 112 MB. */
-for (const { name, machine, count, roomOf, commandOf, length } of sampleRows([
+for (const { name, machine, count, roomOf, commandOf, length } of [
   {
     name: "many rooms",
     machine: rooms,
@@ -112,8 +112,8 @@ for (const { name, machine, count, roomOf, commandOf, length } of sampleRows([
     length: 200_000,
   },
   { name: "busy rooms", machine: busy, count: 280, roomOf: (index) => `${index >> 3}`, commandOf: Number, length: 8 },
-])) {
-  test(
+]) {
+  releaseTest(
     `${name} that exceed the heap go to disk, and are there after a crash`,
     { timeout: limitMs(300_000) },
     async (t) => {

@@ -141,6 +141,15 @@ test("a cluster that is restored for five nodes has three copies of each keyed g
   assert.deepEqual([1, ...GROUPS].map(countCopies), [5, 3, 3, 3]);
 });
 
+test("each restore gives a node a new incarnation, even in a cluster of the same name", async () => {
+  const readIncarnation = async (data: string): Promise<number> =>
+    JSON.parse((await readFile(join(folder, data, "identity"), "utf8")).split("\n")[1]!).incarnation;
+  for (const data of ["same-1", "same-2"])
+    await restoreSnapshot({ file: join(folder, "backup"), data: join(folder, data), nodes: [1], replace: true });
+  const incarnations = await Promise.all(["old", "same-1/1", "same-2/1"].map(readIncarnation));
+  assert.equal(new Set(incarnations).size, 3, incarnations.join());
+});
+
 test("a backup that lost its last groups is refused", async () => {
   const bytes = await readFile(join(folder, "backup"));
   const endOfNote = / [0-9a-f]{8}\n/g;

@@ -6,6 +6,7 @@ import { after, before, describe, test } from "node:test";
 import { crc32c } from "@quorate/base";
 import { connect, type Quorate, QuorateError, restoreSnapshot, startTestCluster, type TestCluster } from "quorate";
 
+import { releaseTest } from "../../abridged.ts";
 import { quorate } from "../../quorate/command.ts";
 
 const KEYS = 300;
@@ -141,38 +142,43 @@ describe("a snapshot of a running cluster", () => {
   });
 });
 
-test("with two of three folders gone for good, the third one's state goes on in a new cluster, under new incarnations", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-lost-"));
-  const cluster = await startTestCluster({ folder, limits: { checkpointEntries: 100 } });
-  const client = connect(cluster.endpoints);
-  for (let key = 0; key < KEYS; key++) await client.kv.put(`key-${key}`, `${key}`);
-  const wanted = await everything(client);
-  const { revision } = await client.kv.read("key-0");
-  // Wait until node 3 has applied as much as the others.
-  await settledDigests(client, cluster);
-  await client.close();
-  for (const node of cluster.nodes) await cluster.kill(node);
-  const file = join(folder, "saved");
-  try {
-    const saved = await quorate(["snapshot", "save", file, "--data", join(cluster.folder, "3"), "--json"]);
-    assert.equal(saved.code, 0, saved.stderr);
-    assert.ok(Number(JSON.parse(saved.stdout).revision) >= revision);
-    const data = join(folder, "new");
-    const restored = await quorate(["snapshot", "restore", file, "--data", data, "--unsafe-replace", "--json"]);
-    assert.equal(restored.code, 0, restored.stderr);
-    const before = JSON.parse(readFileSync(join(cluster.folder, "3", "identity"), "utf8").split("\n")[1]!).incarnation;
-    const { nodes } = JSON.parse(restored.stdout) as { nodes: { incarnation: number }[] };
-    assert.ok(nodes.every(({ incarnation }) => incarnation !== before));
-    const started = await startTestCluster({ data });
-    const next = connect(started.endpoints);
-    assert.deepEqual(await everything(next), wanted);
-    await next.close();
-    await started.stop();
-  } finally {
-    await cluster.stop();
-    rmSync(folder, { recursive: true });
-  }
-});
+releaseTest(
+  "with two of three folders gone for good, the third one's state goes on in a new cluster, under new incarnations",
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-lost-"));
+    const cluster = await startTestCluster({ folder, limits: { checkpointEntries: 100 } });
+    const client = connect(cluster.endpoints);
+    for (let key = 0; key < KEYS; key++) await client.kv.put(`key-${key}`, `${key}`);
+    const wanted = await everything(client);
+    const { revision } = await client.kv.read("key-0");
+    // Wait until node 3 has applied as much as the others.
+    await settledDigests(client, cluster);
+    await client.close();
+    for (const node of cluster.nodes) await cluster.kill(node);
+    const file = join(folder, "saved");
+    try {
+      const saved = await quorate(["snapshot", "save", file, "--data", join(cluster.folder, "3"), "--json"]);
+      assert.equal(saved.code, 0, saved.stderr);
+      assert.ok(Number(JSON.parse(saved.stdout).revision) >= revision);
+      const data = join(folder, "new");
+      const restored = await quorate(["snapshot", "restore", file, "--data", data, "--unsafe-replace", "--json"]);
+      assert.equal(restored.code, 0, restored.stderr);
+      const before = JSON.parse(
+        readFileSync(join(cluster.folder, "3", "identity"), "utf8").split("\n")[1]!,
+      ).incarnation;
+      const { nodes } = JSON.parse(restored.stdout) as { nodes: { incarnation: number }[] };
+      assert.ok(nodes.every(({ incarnation }) => incarnation !== before));
+      const started = await startTestCluster({ data });
+      const next = connect(started.endpoints);
+      assert.deepEqual(await everything(next), wanted);
+      await next.close();
+      await started.stop();
+    } finally {
+      await cluster.stop();
+      rmSync(folder, { recursive: true });
+    }
+  },
+);
 
 /** Waits until all replicas have applied the same slot, and returns their digests. */
 async function settledDigests(client: Quorate, cluster: TestCluster): Promise<string[]> {
