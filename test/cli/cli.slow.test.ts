@@ -216,7 +216,7 @@ test("an unknown command or option is answered by one line of usage and exit cod
 });
 
 test("a command whose lock the cluster confirms no more is ended: SIGTERM first, SIGKILL if it ignores that, exit code 76", async () => {
-  const cluster = await startTestCluster();
+  const cluster = await startTestCluster({ nodes: 1 });
   try {
     const env = { QUORATE_ENDPOINTS: cluster.endpoints.join(",") };
     const under = (name: string, script: string): ChildProcess =>

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { startTestCluster } from "quorate";
 import { finished, quorate } from "../quorate/command.ts";
+import { ROOT } from "../runner/find.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the examples of the guide to applications compile, and print what they say", async () => {
@@ -56,6 +57,6 @@ test("the examples of the guide to applications compile, and print what they say
     "tsconfig.json",
     JSON.stringify({ extends: "../template/tsconfig.json", include: ["."], exclude: ["program.ts"] }),
   );
-  const compiled = await finished(spawn("npx", ["tsc", "-p", folder.path]));
+  const compiled = await finished(spawn(join(ROOT, "node_modules/.bin/tsc"), ["-p", folder.path]));
   assert.equal(compiled.code, 0, compiled.stdout);
 });

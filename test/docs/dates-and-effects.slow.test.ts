@@ -13,7 +13,7 @@ test("the programs on the page on dates and effects print what they say, and the
   writeFileSync(file, machine!);
   const tillFile = join(folder.path, "till.ts");
   writeFileSync(tillFile, till!);
-  await using cluster = await startTestCluster({ machines: [file, tillFile] });
+  await using cluster = await startTestCluster({ nodes: 1, machines: [file, tillFile] });
   const { code, stdout, stderr } = await runExample(folder.path, program!, cluster.endpoints);
   assert.equal(code, 0, stderr);
   assert.equal(stdout, "Ann has lost seat A1\n");

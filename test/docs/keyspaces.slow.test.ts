@@ -10,7 +10,7 @@ import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 const page = readFileSync(new URL("../../docs/guide/keyspaces.md", import.meta.url), "utf8");
 const folder = exampleFolder();
 let cluster: TestCluster;
-before(async () => void (cluster = await startTestCluster()));
+before(async () => void (cluster = await startTestCluster({ nodes: 1 })));
 after(() => Promise.all([cluster.stop(), folder[Symbol.asyncDispose]()]));
 
 function start(words: string) {

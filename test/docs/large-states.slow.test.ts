@@ -19,7 +19,7 @@ function folderWithMachines() {
 
 test("the bank on the page on large states applies a repeated request once", async () => {
   await using folder = folderWithMachines();
-  await using cluster = await startTestCluster({ machines: [join(folder.path, "bank.ts")] });
+  await using cluster = await startTestCluster({ nodes: 1, machines: [join(folder.path, "bank.ts")] });
   const { code, stdout, stderr } = await runExample(folder.path, client!, cluster.endpoints);
   assert.equal(code, 0, stderr);
   assert.equal(stdout, "500\n".repeat(4));

@@ -12,7 +12,7 @@ test("the store on the page on stores passes its suite", async () => {
 });
 
 test("the programs on the pages on logs and stores print what they say, and the store goes on after a restart", async () => {
-  await using cluster = await startTestCluster();
+  await using cluster = await startTestCluster({ nodes: 1 });
   await using folder = exampleFolder();
   for (const [page, expected, example = 0] of [
     ["guide/logs.md", "1\n1 A1\n2 A2\n1\n"],

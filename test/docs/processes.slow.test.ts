@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { releaseTest } from "../abridged.ts";
 import { exampleFolder, examplesOf, reportOf, runExample } from "./run-examples.ts";
 
 const EXAMPLES = examplesOf("guide/processes.md");
@@ -19,11 +20,16 @@ test("the guide's Paxos chooses two values, and holds in the same runs once it s
   assert.match((await runExample(folder.path, mended, [])).stderr, /^simulate: no failure/u);
 });
 
-test("the manual's host of the engine holds, but not if it forgets its writes", async () => {
+test("the manual's host of the engine holds", async () => {
   await using folder = exampleFolder();
   writeFileSync(join(folder.path, "host.ts"), HOST);
   const { stderr } = await runExample(folder.path, OF_HOST.replace("seeds: 20", "seeds: 4"), []);
   assert.match(stderr, /^simulate: no failure in 4 runs/u);
+});
+
+releaseTest("the manual's host of the engine fails if it forgets its writes", async () => {
+  await using folder = exampleFolder();
+  writeFileSync(join(folder.path, "host.ts"), HOST);
   const forgetful = OF_HOST.replace("await disk.read()", "[]").replace("nodes: 0,", "nodes: 0, shrinkSeconds: 0,");
   assert.match(reportOf(await runExample(folder.path, forgetful, [])), /^[UX]1 in seed/u);
 });

@@ -20,7 +20,7 @@ test("the commands of the page on production run an application with TLS, whose 
     // Ends exactly the nodes that this script started.
     `trap 'kill $(jobs -p); wait' EXIT`,
     ...[...page.matchAll(/```sh\n([\s\S]*?)```/gu)].map(([, block]) => block),
-    `"${process.execPath}" --import tsx web.ts`,
+    `"${process.execPath}" web.ts`,
     "quorate deploy app.ts --tls certs/web --token-file web.token || echo refused",
   ]
     .join("\n")

@@ -4,6 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { finished } from "../quorate/command.ts";
+import { V8_FLAGS } from "../v8-flags.ts";
 import { exampleFolder, examplesOf } from "./run-examples.ts";
 
 const [service, program] = examplesOf("guide/simulated-files.md");
@@ -12,9 +13,7 @@ async function simulateService(code: string): Promise<string> {
   await using folder = exampleFolder();
   writeFileSync(join(folder.path, "tickets.ts"), code);
   writeFileSync(join(folder.path, "program.ts"), program!);
-  const { stdout, stderr } = await finished(
-    spawn(process.execPath, ["--import", "tsx", "program.ts"], { cwd: folder.path }),
-  );
+  const { stdout, stderr } = await finished(spawn(process.execPath, [...V8_FLAGS, "program.ts"], { cwd: folder.path }));
   assert.ok(!existsSync(join(folder.path, "tickets.json")));
   return stdout + stderr;
 }

@@ -4,7 +4,7 @@ import { after, before, describe, test } from "node:test";
 import { findFailure, startPostgres } from "quorate/sim";
 import pg from "pg";
 import { connect, QuorateError } from "quorate";
-import { IS_ABRIDGED } from "../abridged.ts";
+import { IS_ABRIDGED, releaseTest } from "../abridged.ts";
 import { lacksPostgres, POSTGRES_URL, query } from "../sim/databases/servers.ts";
 import { EXAMPLE, FENCES_ONLY_WRITES, SCHEMA } from "./lock-pattern.ts";
 
@@ -60,8 +60,8 @@ describe("the pattern for a row in PostgreSQL", { skip: lacksPostgres }, () => {
   before(async () => (db = await startPostgres({ setUp: (url) => query(SCHEMA, url) })));
   after(() => db.stop());
 
-  test("loses an update without the fenced read", async () => {
-    const { failure } = await simulateDeposits(db, FENCES_ONLY_WRITES, IS_ABRIDGED ? FEW_SEEDS : { seeds: 20 });
+  releaseTest("loses an update without the fenced read", async () => {
+    const { failure } = await simulateDeposits(db, FENCES_ONLY_WRITES, { seeds: 20 });
     assert.match(failure?.witness ?? "no failure", /the balance is \d+ after \d+ deposits/u);
   });
 

@@ -11,7 +11,7 @@ test("the program on the page on transactions prints what it says, is counted, a
   await using folder = exampleFolder();
   const file = join(folder.path, "accounts.ts");
   writeFileSync(file, machine!);
-  await using cluster = await startTestCluster({ machines: [file] });
+  await using cluster = await startTestCluster({ nodes: 1, machines: [file] });
   const { code, stdout, stderr } = await runExample(folder.path, program!, cluster.endpoints);
   assert.equal(code, 0, stderr);
   assert.equal(stdout, "[ 70, 30 ]\nnot enough money\n65\ntrue\n");

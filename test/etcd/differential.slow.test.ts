@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { lacks } from "../deploy/files.ts";
 import { programs, runProgram, watches } from "./programs.ts";
 import { Testbed } from "./servers.ts";
 
-const { QUORATE_PROGRAMS = "40" } = process.env;
+const { QUORATE_PROGRAMS = IS_ABRIDGED ? "15" : "40" } = process.env;
 
 test(
   "random programs get the responses, errors and events of etcd",

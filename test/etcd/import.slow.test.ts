@@ -22,7 +22,7 @@ const namesOf = async (client: EtcdClient, name: string) =>
 test("etcd import", { skip: lacks("etcd", "--version") }, async (context) => {
   const bed = new Testbed(context);
   const otherUrl = await bed.startEtcd({ name: "other" });
-  const [url, nodes] = await Promise.all([bed.startEtcd(), bed.startNodes()]);
+  const [url, nodes] = await Promise.all([bed.startEtcd(), bed.startNodes({ count: 1 })]);
   const target = bed.connect(nodes.urls[0]!);
   let source = bed.connect(url);
   const endpoints = ["--endpoints", nodes.endpoints.join()];

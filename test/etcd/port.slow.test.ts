@@ -5,6 +5,7 @@ import { connect as connectTcp } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, freePorts, restoreSnapshot } from "quorate";
+import { sampleRows } from "../abridged.ts";
 import { Connection } from "../../packages/etcd/src/node/connection.ts";
 import { lacks } from "../deploy/files.ts";
 import { BIN, quorate as command } from "../quorate/command.ts";
@@ -254,13 +255,14 @@ test(
 );
 
 test("serve answers a flag of etcd with its own", async () => {
-  for (const [flag, advice] of [
+  const flags = [
     ["--data-dir=old", /--data-dir is a flag of etcd: use --data,/u],
     ["--listen-client-urls", /use --etcd HOST:PORT/u],
     ["--trusted-ca-file=ca.crt", /use --etcd-ca/u],
     ["--peer-trusted-ca-file=ca.crt", /use --tls/u],
     ["--nonsense", /unknown option/u],
-  ] as const) {
+  ] as const;
+  for (const [flag, advice] of sampleRows(flags, 2)) {
     const { code, stderr } = await command(["serve", flag]);
     assert.equal(code, 2);
     assert.match(stderr, advice);

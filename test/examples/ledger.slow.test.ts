@@ -3,11 +3,11 @@ import { execFileSync } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { IS_ABRIDGED } from "../abridged.ts";
+import { releaseTest } from "../abridged.ts";
 import { limitMs } from "../real-time.ts";
 import { type Instance, startInstances } from "./ledger-instances.ts";
 
-const ACCOUNTS = IS_ABRIDGED ? 5_000 : 100_000;
+const ACCOUNTS = 100_000;
 const CALLERS = 4;
 
 interface Move {
@@ -114,26 +114,30 @@ test("the ledger's own unit test passes", () => {
 
 const LIMIT = { timeout: limitMs(300_000) };
 
-test("the ledger keeps each cent while its leader is killed, and each instance loses its disk", LIMIT, async (t) => {
-  const instances = await startInstances(t);
-  const customers = new Customers(instances);
-  for (let first = 0; first < ACCOUNTS; first += 1_000) {
-    const deposit = (_: unknown, at: number): Move => ({ from: "outside", to: accountOf(first + at), cents: 100 });
-    await customers.transfer(`deposit-${first}`, Array.from({ length: 1_000 }, deposit));
-  }
-  const load = Array.from({ length: CALLERS }, () => customers.keepTransferring());
-  await Promise.all([disturb(instances, customers), ...load]);
+releaseTest(
+  "the ledger keeps each cent while its leader is killed, and each instance loses its disk",
+  LIMIT,
+  async (t) => {
+    const instances = await startInstances(t);
+    const customers = new Customers(instances);
+    for (let first = 0; first < ACCOUNTS; first += 1_000) {
+      const deposit = (_: unknown, at: number): Move => ({ from: "outside", to: accountOf(first + at), cents: 100 });
+      await customers.transfer(`deposit-${first}`, Array.from({ length: 1_000 }, deposit));
+    }
+    const load = Array.from({ length: CALLERS }, () => customers.keepTransferring());
+    await Promise.all([disturb(instances, customers), ...load]);
 
-  const { answered, balances } = customers;
-  assert.ok(answered.some(({ status }) => status === 409));
-  for (const { id, body, status } of answered.slice(ACCOUNTS / 1_000 - 2).slice(0, 150))
-    assert.equal(await customers.send(id, body), status, id);
-  assert.equal(await customers.send("deposit-0", "[]"), 422);
-  for (const body of ["{", "null", '[{ "from": "account-1", "to": "account-2", "cents": -1 }]'])
-    assert.equal(await customers.send("malformed", body), 400, body);
-  for (const instance of instances) await checkBalances(instance, balances);
+    const { answered, balances } = customers;
+    assert.ok(answered.some(({ status }) => status === 409));
+    for (const { id, body, status } of answered.slice(ACCOUNTS / 1_000 - 2).slice(0, 150))
+      assert.equal(await customers.send(id, body), status, id);
+    assert.equal(await customers.send("deposit-0", "[]"), 422);
+    for (const body of ["{", "null", '[{ "from": "account-1", "to": "account-2", "cents": -1 }]'])
+      assert.equal(await customers.send("malformed", body), 400, body);
+    for (const instance of instances) await checkBalances(instance, balances);
 
-  const [last, ...others] = instances;
-  for (const instance of others) await instance.stop("SIGKILL");
-  assert.deepEqual(await last!.get("/accounts/outside?stale"), { cents: -100 * ACCOUNTS });
-});
+    const [last, ...others] = instances;
+    for (const instance of others) await instance.stop("SIGKILL");
+    assert.deepEqual(await last!.get("/accounts/outside?stale"), { cents: -100 * ACCOUNTS });
+  },
+);

@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
-import { test } from "node:test";
+import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { connect, createNode, freePorts, startTestCluster } from "quorate";
+import { connect, createNode, freePorts, startTestCluster, type TestCluster } from "quorate";
 import { releaseTest } from "../abridged.ts";
 import { finished, quorate as runQuorate } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
@@ -18,6 +18,13 @@ const skip =
   spawnSync(PYTHON, ["-c", "import websockets, cbor2"]).status === 0
     ? false
     : "needs Debian's packages python3-websockets and python3-cbor2";
+
+/** For the tests that stop no node. */
+let shared: TestCluster;
+before(async () => {
+  if (!skip) shared = await startTestCluster({ nodes: 1 });
+});
+after(() => shared?.stop());
 
 test(
   "a Python client keeps its lock when the leader is killed, and hears of each change exactly once",
@@ -72,9 +79,8 @@ async def main():
 asyncio.run(main())`;
 
 test("a Python client does not take a released lock for held, if a confirmation arrives later", { skip }, async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
   const { stdout, stderr } = await finished(
-    spawn(PYTHON, ["-c", RELEASE, ...cluster.endpoints], { cwd: dirname(WORKER) }),
+    spawn(PYTHON, ["-c", RELEASE, ...shared.endpoints], { cwd: dirname(WORKER) }),
   );
   assert.equal(stdout, "False\n", stderr);
 });
@@ -101,9 +107,8 @@ async def main():
 asyncio.run(main())`;
 
 test("a Python client repeats the release of a lock until it succeeds", { skip }, async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
   const { stdout, stderr } = await finished(
-    spawn(PYTHON, ["-c", REPEAT, ...cluster.endpoints], { cwd: dirname(WORKER) }),
+    spawn(PYTHON, ["-c", REPEAT, ...shared.endpoints], { cwd: dirname(WORKER) }),
   );
   assert.equal(stdout, "DISK_FULL\n[]\n", stderr);
 });
@@ -129,9 +134,8 @@ releaseTest(
   "a Python client keeps its lock during thousands of calls, and notices the end of its session",
   { skip },
   async () => {
-    await using cluster = await startTestCluster({ nodes: 1 });
     const { stdout, stderr } = await finished(
-      spawn(PYTHON, ["-c", BULK, ...cluster.endpoints], { cwd: dirname(WORKER) }),
+      spawn(PYTHON, ["-c", BULK, ...shared.endpoints], { cwd: dirname(WORKER) }),
     );
     assert.equal(stdout, "True\nFalse\n", stderr);
   },
@@ -209,11 +213,10 @@ const PAUSE = `
         assert (await client.acquire("held")).token > lock.token`;
 
 test("a paused Python process learns of its lost lock, and continues in a new session", { skip }, async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
-  await using quorate = connect(cluster.endpoints);
+  await using quorate = connect(shared.endpoints);
   const { lock, kv } = quorate;
   const busy = await lock.acquire("busy");
-  const { child, ready, succeeded } = startPython(PAUSE, cluster.endpoints);
+  const { child, ready, succeeded } = startPython(PAUSE, shared.endpoints);
   await ready;
   assert.equal(new TextDecoder().decode((await lock.describe("busy")).waiters[0]?.value), "ann");
   // The waiter gets a grant that will have expired when it hears of it.
@@ -277,8 +280,7 @@ const MISTAKES = `
         assert (await client.acquire("a")).is_held()`;
 
 test("equal seeds, cancellations and mistakes neither hang a Python client nor leak a lock", { skip }, async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
-  await startPython(MISTAKES, cluster.endpoints).succeeded;
+  await startPython(MISTAKES, shared.endpoints).succeeded;
 });
 
 const DELAY = `
@@ -306,8 +308,7 @@ const DELAY = `
         assert [name for name in names if await next.try_acquire(name)] == ["none", "released"]`;
 
 test("a lock that a Python client has lost stays closed for its lock delay", { skip }, async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
-  await startPython(DELAY, cluster.endpoints).succeeded;
+  await startPython(DELAY, shared.endpoints).succeeded;
 });
 
 const CONNECT = `
@@ -353,7 +354,6 @@ test("a Python client says why it cannot connect, and gives up after an error of
     await node.close();
     rmSync(folder, { recursive: true });
   });
-  await using cluster = await startTestCluster({ nodes: 1 });
-  const plain = new URL(cluster.endpoints[0]!).host;
+  const plain = new URL(shared.endpoints[0]!).host;
   await startPython(CONNECT, [secured, plain, down, token, join(certs, "client", "ca.crt")]).succeeded;
 });

@@ -20,9 +20,12 @@ const read = (file: string) => readFileSync(join(EXAMPLE, file), "utf8");
 const start = (file, ...args) => [...process.execArgv, ...V8_FLAGS, file, ...args];
 const simulate = (folder: string) => finished(spawn(process.execPath, start(join(folder, "simulate.ts"), "3")));
 
-test("the shop compiles, and holds in its simulation", async () => {
+test("the shop compiles", async () => {
   const checked = await finished(spawn("npx", ["tsc", "-p", EXAMPLE]));
   assert.equal(checked.code, 0, checked.stdout);
+});
+
+releaseTest("the shop holds in its simulation", async () => {
   const { stdout, stderr } = await simulate(EXAMPLE);
   assert.equal(stdout, "The shop held in 3 runs.\n", stderr);
   assert.match(stderr, /^simulate: no failure in 3 runs/u);

@@ -9,6 +9,7 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { build, type Format } from "esbuild";
 import { createNode, freePorts, type EmbeddedNode } from "quorate";
+import { releaseTest } from "../abridged.ts";
 import { makeAuthority, makeCertificate } from "../../packages/cli/src/security/make-certificates.ts";
 import { formatOwnerUri } from "../../packages/net/src/node/tls.ts";
 import { findChunk } from "../quorate/built-internals.ts";
@@ -104,15 +105,20 @@ async function bundleWithWebpack(): Promise<string> {
 const NODE = process.execPath;
 const DENO_PERMISSIONS = ["--allow-net", "--allow-read", "--allow-env", "--allow-sys"];
 
-for (const { name, needs, command } of [
+for (const { name, needs, command, declare = test } of [
   { name: "on Bun", needs: BUN, command: async () => [BUN, "--no-install", source] },
   { name: "on Deno", needs: DENO, command: async () => [DENO, "run", ...DENO_PERMISSIONS, source] },
   { name: "in CommonJS from esbuild", command: async () => [NODE, await bundleWithEsbuild("cjs", "esbuild.cjs")] },
   { name: "in an ES module from esbuild", command: async () => [NODE, await bundleWithEsbuild("esm", "esbuild.mjs")] },
-  { name: "in a bundle from webpack", needs: WEBPACK, command: async () => [NODE, await bundleWithWebpack()] },
+  {
+    name: "in a bundle from webpack",
+    needs: WEBPACK,
+    declare: releaseTest,
+    command: async () => [NODE, await bundleWithWebpack()],
+  },
 ]) {
   const skip = needs !== undefined && !existsSync(needs) && `${needs} is missing: run npm ci --prefix .ci/runtimes`;
-  test(`${name}, a client takes a lock, and trusts only the right certificate`, { skip }, async () => {
+  void declare(`${name}, a client takes a lock, and trusts only the right certificate`, { skip }, async () => {
     const [program, ...args] = await command();
     const input = JSON.stringify({ port, token, folder, name, timeoutMs: limitMs(30_000) });
     const options = { cwd: folder, env, timeout: limitMs(120_000) };

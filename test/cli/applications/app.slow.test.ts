@@ -5,6 +5,7 @@ import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 import { connect, queue, startTestCluster, table, typed } from "quorate";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { quorate } from "../../quorate/command.ts";
@@ -144,7 +145,7 @@ test("the live page shows the deploy, rooms, tables, failed jobs and waiting eff
   mkdirSync(pictures, { recursive: true });
   for (const width of [1180, 390]) {
     await page.setViewportSize({ width, height: 844 });
-    await page.screenshot({ path: join(pictures, `application-${width}.png`), fullPage: true });
+    if (!IS_ABRIDGED) await page.screenshot({ path: join(pictures, `application-${width}.png`), fullPage: true });
     const badLabels = `[...document.querySelectorAll("h2, thead:not(.silent) th, #app-section td")].filter((each) =>
       each.checkVisibility() && (each.textContent.trim() === "" || each.scrollWidth > each.clientWidth)).map((each) => each.outerHTML)`;
     assert.deepEqual(await page.evaluate(badLabels), []);

@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { chromium } from "playwright-core";
 import { createNode, freePorts, fromReducer, keyed, type EmbeddedNode } from "quorate";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { BIN, finished } from "../../quorate/command.ts";
 import { rooms } from "../../quorate/rooms-machine.ts";
@@ -140,7 +141,7 @@ test("the live page ranks rooms, and follows one, as text", { skip }, async () =
       page.evaluate(`getComputedStyle(document.querySelector("#group .${kind}")).backgroundColor`);
     assert.notEqual(await fill("leads"), await fill("follows"));
     mkdirSync("screenshots", { recursive: true });
-    await page.screenshot({ path: "screenshots/live-rooms.png", fullPage: true });
+    if (!IS_ABRIDGED) await page.screenshot({ path: "screenshots/live-rooms.png", fullPage: true });
   } finally {
     clearInterval(traffic);
     await browser.close();

@@ -8,6 +8,7 @@ import { after, before, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "quorate";
+import { sampleRows } from "../../abridged.ts";
 import { BIN, type Ended, quorate } from "../../quorate/command.ts";
 
 // The tests share one cluster, and run in order. Nodes 1 to 3 are in east, node 4 is in west, and all four vote.
@@ -90,7 +91,7 @@ test("the removal of a dead member names the replicas that it still has", async 
 
 test("without a quorum, each change ends at its --timeout, and fails", async () => {
   for (const id of [2, 3]) nodes.get(id)!.kill("SIGSTOP");
-  for (const line of [
+  const changes = [
     ...["add 2", "remove 2 --allow-fewer", "transfer 2", "wait 1"].map((rest) => `member ${rest}`),
     ...["add 2", "drain 2", "remove 2"].map((rest) => `node ${rest}`),
     ...["set --mode protection", "switchover west"].map((rest) => `site ${rest}`),
@@ -98,7 +99,9 @@ test("without a quorum, each change ends at its --timeout, and fails", async () 
     "group add",
     "group merge",
     "group recreate",
-  ]) {
+  ];
+  // An abridged run has one command each of `member`, `node`, `site` and `group`.
+  for (const line of sampleRows(changes, 4)) {
     const { code, stdout, stderr } = await run(line, "500ms");
     assert.deepEqual([code, stdout], [1, ""], `${line}: ${stderr}`);
     assert.match(stderr, /\((DEADLINE|NO_LEADER|NO_REPLICA)\)/, line);

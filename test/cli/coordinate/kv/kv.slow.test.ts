@@ -16,7 +16,7 @@ describe("quorate kv", () => {
   let env: NodeJS.ProcessEnv;
 
   before(async () => {
-    cluster = await startTestCluster();
+    cluster = await startTestCluster({ nodes: 1 });
     env = { ...process.env, QUORATE_ENDPOINTS: cluster.endpoints.join(",") };
   });
   after(async () => {

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { connect, freePorts, type Quorate, startTestCluster, type TestCluster } from "quorate";
 import { type RawData, WebSocket, WebSocketServer } from "ws";
+import { until } from "../../../compat/processes.ts";
 import { BIN, finished, quorate } from "../../../quorate/command.ts";
 
 let cluster: TestCluster;
@@ -112,9 +113,9 @@ test("a lease whose id cannot be printed is not kept", async () => {
 test("Ctrl-C takes a waiter out of the queue, and another waiter gets the lease", async () => {
   const held = await q.lock.acquire("queue");
   const first = start("acquire queue --ttl 1h --timeout 0");
-  while ((await waiters("queue")) < 1);
+  await until("the first waits", async () => (await waiters("queue")) >= 1);
   const second = finished(start("acquire queue --ttl 1h --timeout 0 --json"));
-  while ((await waiters("queue")) < 2);
+  await until("both wait", async () => (await waiters("queue")) >= 2);
   first.kill("SIGINT");
   assert.deepEqual(await finished(first), { code: 130, stdout: "", stderr: "" });
   assert.equal(await waiters("queue"), 1);
@@ -149,7 +150,7 @@ async function startLossyProxy(text: string) {
 test("Ctrl-C releases a lease whose grant was on its way", async () => {
   using proxy = await startLossyProxy("in-flight");
   const child = start("acquire in-flight --ttl 1h --timeout 0", proxy.env);
-  while ((await holders("in-flight")) === 0);
+  await until("the lease is granted", async () => (await holders("in-flight")) > 0);
   child.kill("SIGINT");
   const { code, stdout, stderr } = await finished(child);
   assert.deepEqual({ code, stdout, stderr }, { code: 130, stdout: "", stderr: "" });
@@ -159,7 +160,7 @@ test("Ctrl-C releases a lease whose grant was on its way", async () => {
 test("if a lease cannot be released after Ctrl-C, the message has the request id that finds it", async () => {
   using proxy = await startLossyProxy("cut-off");
   const child = start("acquire cut-off --ttl 1h --timeout 0", proxy.env);
-  while ((await holders("cut-off")) === 0);
+  await until("the lease is granted", async () => (await holders("cut-off")) > 0);
   proxy.stop();
   child.kill("SIGINT");
   const { code, stderr } = await finished(child);

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, freePorts, startTestCluster } from "quorate";
+import { until } from "../../../compat/processes.ts";
 import { BIN, quorate } from "../../../quorate/command.ts";
 import { limitText } from "../../../real-time.ts";
 
@@ -61,7 +62,7 @@ test("the metrics count waiters, waits and an expiry, and a replay counts nothin
   await once(holder.stdout, "data");
   const waiting = client.lock.acquire("a", { timeoutMs: 0 });
   try {
-    while ((await read("quorate_lock_longest_wait_seconds")) === 0);
+    await until("the client has waited", async () => (await read("quorate_lock_longest_wait_seconds")) !== 0);
     assert.equal(await read("quorate_lock_waiters"), 1);
   } finally {
     holder.kill("SIGKILL");
@@ -85,9 +86,8 @@ test("listings show leases and deadlines, their time passes in an idle cluster, 
 
   // Nobody has a session, so nothing is written.
   let first;
-  do first = await readLive();
-  while (first.lockCount !== 1);
-  while ((await readLive()).logTimeMs < first.logTimeMs + 1_000);
+  await until("the page has the lease", async () => (first = await readLive()).lockCount === 1);
+  await until("a second has passed", async () => (await readLive()).logTimeMs >= first.logTimeMs + 1_000);
   const [{ occupants, logTimeMs }] = JSON.parse((await run("lock list --json")).stdout).locks;
   assert.ok(occupants[0].isLease && occupants[0].endsAtMs - logTimeMs <= 3_599_000);
 
@@ -102,8 +102,10 @@ test("listings show leases and deadlines, their time passes in an idle cluster, 
   const shown = await Promise.all([...lines, ...lines.map((line) => `${line} --json`)].map(run));
   await client.lock.release(id);
   let live;
-  do live = JSON.stringify(await readLive());
-  while (!["acquire a", "extend the", "release the"].every((words) => live.includes(`${words} lease of seat`)));
+  await until("the page shows all three commands", async () => {
+    live = JSON.stringify(await readLive());
+    return ["acquire a", "extend the", "release the"].every((words) => live.includes(`${words} lease of seat`));
+  });
   const secret = requestId.replaceAll("-", "");
   for (const text of [live, ...shown.map((each) => each.stdout + each.stderr)])
     assert.ok(!text.includes(secret) && !text.includes(id), text);

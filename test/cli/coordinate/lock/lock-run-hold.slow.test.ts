@@ -1,13 +1,18 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { test } from "node:test";
-import { connect, startTestCluster } from "quorate";
+import { after, before, test } from "node:test";
+import { connect, startTestCluster, type TestCluster } from "quorate";
 import { BIN, finished, runs } from "../../../quorate/command.ts";
 import { limitText } from "../../../real-time.ts";
 
+let cluster: TestCluster;
+before(async () => {
+  cluster = await startTestCluster({ nodes: 1 });
+});
+after(() => cluster.stop());
+
 test("--hold-max stops a command that hangs, and its run does not count", async (t) => {
-  await using cluster = await startTestCluster({ nodes: 1 });
   const env = { ...process.env, QUORATE_ENDPOINTS: cluster.endpoints.join() };
   const run = (holdMax: string, script: string) => {
     const flags = ["--once-per", "24h", "--ttl", limitText(4), "--hold-max", holdMax];
@@ -29,12 +34,12 @@ test("--hold-max stops a command that hangs, and its run does not count", async 
 
 for (const isFrozen of [false, true])
   test(`a command that ignores --hold-max is gone before the next holder runs${isFrozen ? ", even if quorate hangs" : ""}`, async (t) => {
-    await using cluster = await startTestCluster({ nodes: 1 });
     await using q = connect(cluster.endpoints);
+    const name = isFrozen ? "frozen" : "running";
     // The deadline in the log comes before the end of the session.
     const flags = ["--endpoints", cluster.endpoints.join(), "--ttl", limitText(6), "--hold-max", limitText(1)];
     const script = "trap '' TERM; echo $$; exec sleep 600";
-    const child = spawn(process.execPath, [BIN, "lock", "run", "a", ...flags, "--", "sh", "-c", script], {
+    const child = spawn(process.execPath, [BIN, "lock", "run", name, ...flags, "--", "sh", "-c", script], {
       detached: true,
     });
     t.after(() => child.kill("SIGKILL"));
@@ -42,7 +47,7 @@ for (const isFrozen of [false, true])
     const pid = Number((await once(child.stdout, "data"))[0]);
     if (isFrozen) child.kill("SIGSTOP");
     assert.ok(runs(pid));
-    await q.lock.acquire("a", { timeoutMs: 0 });
+    await q.lock.acquire(name, { timeoutMs: 0 });
     assert.ok(!runs(pid));
     child.kill("SIGCONT");
     const { code, stderr } = await ended;

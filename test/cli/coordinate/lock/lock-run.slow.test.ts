@@ -7,6 +7,8 @@ import { after, before, describe, test } from "node:test";
 
 import { connect, freePorts, startTestCluster, type TestCluster } from "quorate";
 
+import { IS_ABRIDGED } from "../../../abridged.ts";
+import { until as untilTrue } from "../../../compat/processes.ts";
 import { listProcesses } from "../../../../packages/cli/src/coordinate/lock/guard/process-table.ts";
 import { lacks } from "../../../deploy/files.ts";
 import { allGone, BIN, finished, quorate, runs } from "../../../quorate/command.ts";
@@ -62,7 +64,7 @@ describe("quorate lock run", () => {
     new Running(["lock", "run", name, ...options, "--", process.execPath, "-e", script], env);
 
   before(async () => {
-    cluster = await startTestCluster();
+    cluster = await startTestCluster({ nodes: 1 });
     env = { QUORATE_ENDPOINTS: cluster.endpoints.join(",") };
   });
   after(() => cluster.stop());
@@ -82,8 +84,8 @@ describe("quorate lock run", () => {
     "a daemon": `env -i setsid -f sh -c 'echo $$; exec sleep 600'; exec sleep 600`,
   };
   describe("after a forced release", { concurrency: true }, () => {
-    for (const [what, script] of Object.entries(HIDDEN)) {
-      for (const atTerminal of [false, true]) {
+    for (const [index, [what, script]] of Object.entries(HIDDEN).entries()) {
+      for (const atTerminal of IS_ABRIDGED ? [index % 2 === 1] : [false, true]) {
         const name = `${what}${atTerminal ? " at a terminal" : ""}`;
         test(`${name} is gone before the next holder runs`, { skip: process.platform !== "linux" }, async () => {
           await using connection = connect(cluster.endpoints);
@@ -188,11 +190,13 @@ describe("quorate lock run", () => {
     const holder = under("busy", STAYS);
     const pid = await holder.pid();
     const waiter = under("busy", STAYS, "--timeout", limitText(60));
+    await using connection = connect(cluster.endpoints);
+    await untilTrue("the waiter is queued", async () => (await connection.lock.describe("busy")).waiterCount > 0);
     const ofWaiter = (list: string): boolean =>
       JSON.parse(list).locks.some(({ waiters }: { waiters: { holder: string }[] }) =>
         waiters.some(({ holder: who }) => who.startsWith(`${hostname()}:${waiter.process.pid} `)),
       );
-    while (!ofWaiter((await quorate(["lock", "list", "--json"], env)).stdout));
+    assert.ok(ofWaiter((await quorate(["lock", "list", "--json"], env)).stdout));
     waiter.process.kill("SIGWINCH");
     const tried = await quorate(["lock", "run", "busy", "--try", "--", "true"], env);
     assert.equal(tried.code, 75);
@@ -253,10 +257,10 @@ describe("quorate lock run", () => {
       ["lock", "run", "queue", "--once-per", "24h"],
     ].map((args) => new Running([...args, "--ttl", "2s", "--", "echo", "runs"], env));
     const countWaiters = async (): Promise<number> => (await connection.lock.describe("queue")).waiters.length;
-    while ((await countWaiters()) < waiters.length);
+    await untilTrue("all wait", async () => (await countWaiters()) >= waiters.length);
     // A stopped process does not renew its session, like a machine without a network.
     for (const waiter of waiters) waiter.process.kill("SIGSTOP");
-    while ((await countWaiters()) > 0);
+    await untilTrue("their sessions have expired", async () => (await countWaiters()) === 0);
     for (const waiter of waiters) waiter.process.kill("SIGCONT");
     process.kill(pid, "SIGTERM");
     for (const waiter of waiters) {
@@ -292,11 +296,11 @@ describe("quorate lock run", () => {
       { ...env, NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(patch)}` },
     );
     const claims = new Set<number>();
-    while (claims.size < 3 && waiter.process.exitCode === null) {
-      const { locks } = JSON.parse((await quorate(["lock", "list", "--json"], env)).stdout);
-      for (const { name, waiters } of locks)
-        if (name === "long") for (const { queuedAtMs } of waiters) claims.add(queuedAtMs);
-    }
+    await using connection = connect(cluster.endpoints);
+    await untilTrue("the waiter has queued three times", async () => {
+      for (const { queuedAtMs } of (await connection.lock.describe("long")).waiters) claims.add(queuedAtMs);
+      return claims.size >= 3 || waiter.process.exitCode !== null;
+    });
     holder.process.kill("SIGUSR2");
     assert.equal((await holder.ended).code, 0);
     const { code, stdout, stderr } = await waiter.ended;
@@ -308,6 +312,41 @@ describe("quorate lock run", () => {
     assert.equal((await quorate(["lock", "run", "none", "--", "no-such-command"], env)).code, 127);
     assert.equal((await quorate(["lock", "run", "none", "--try", "--", "true"], env)).code, 0);
   });
+
+  test(
+    "at a terminal, the command can read it, and gets one Ctrl-C",
+    { skip: process.platform !== "linux" },
+    async () => {
+      const script = `
+      let count = 0;
+      process.on("SIGINT", () => { count += 1; console.log("INT " + count); });
+      require("node:readline").createInterface({ input: process.stdin }).on("line", (line) => {
+        console.log("read " + line + " " + count);
+        process.exit(7);
+      });
+      console.log("ready");`;
+      const command = `exec ${process.execPath} ${BIN} lock run tty -- ${process.execPath} -e '${script.replaceAll("\n", " ")}'`;
+      const terminal = spawn("script", ["-qfec", command, "/dev/null"], {
+        env: { ...process.env, ...env },
+        stdio: ["pipe", "pipe", "inherit"],
+      });
+      const lines = createInterface({ input: terminal.stdout })[Symbol.asyncIterator]();
+      const until = async (wanted: RegExp): Promise<void> => {
+        for (;;) {
+          const { value, done } = await lines.next();
+          assert.ok(done !== true, `the terminal closed before ${String(wanted)}`);
+          if (wanted.test(value as string)) return;
+        }
+      };
+      const exit = once(terminal, "exit");
+      await until(/ready/);
+      terminal.stdin.write("\x03");
+      await until(/INT 1/);
+      terminal.stdin.write("hello\n");
+      await until(/read hello 1/);
+      assert.deepEqual(await exit, [7, null]);
+    },
+  );
 });
 
 test("an elected command runs again after no node has accepted its token for a while", async (context) => {
@@ -317,7 +356,7 @@ test("an elected command runs again after no node has accepted its token for a w
   const token = cluster.addToken("worker", { lock: ["boss"] });
   await using client = connect({ endpoints, tls, token });
   // The node reads the changed file a little later.
-  while ((await client.lock.describe("boss").catch(() => null)) === null);
+  await untilTrue("the token counts", async () => (await client.lock.describe("boss").catch(() => null)) !== null);
   const run = new Running(["elect", "boss", "--ttl", "2s", "--", process.execPath, "-e", STAYS], {
     QUORATE_ENDPOINTS: endpoints.join(","),
     QUORATE_TLS: tls,
@@ -341,43 +380,3 @@ test("without a cluster, lock run says so and ends with 69", async () => {
   assert.equal(ended.code, 69);
   assert.match(ended.stderr, /^quorate: no cluster: .*quorate up/);
 });
-
-test(
-  "at a terminal, the command can read it, and gets one Ctrl-C",
-  { skip: process.platform !== "linux" },
-  async () => {
-    const cluster = await startTestCluster();
-    try {
-      const script = `
-      let count = 0;
-      process.on("SIGINT", () => { count += 1; console.log("INT " + count); });
-      require("node:readline").createInterface({ input: process.stdin }).on("line", (line) => {
-        console.log("read " + line + " " + count);
-        process.exit(7);
-      });
-      console.log("ready");`;
-      const command = `exec ${process.execPath} ${BIN} lock run tty -- ${process.execPath} -e '${script.replaceAll("\n", " ")}'`;
-      const terminal = spawn("script", ["-qfec", command, "/dev/null"], {
-        env: { ...process.env, QUORATE_ENDPOINTS: cluster.endpoints.join(",") },
-        stdio: ["pipe", "pipe", "inherit"],
-      });
-      const lines = createInterface({ input: terminal.stdout })[Symbol.asyncIterator]();
-      const until = async (wanted: RegExp): Promise<void> => {
-        for (;;) {
-          const { value, done } = await lines.next();
-          assert.ok(done !== true, `the terminal closed before ${String(wanted)}`);
-          if (wanted.test(value as string)) return;
-        }
-      };
-      const exit = once(terminal, "exit");
-      await until(/ready/);
-      terminal.stdin.write("\x03");
-      await until(/INT 1/);
-      terminal.stdin.write("hello\n");
-      await until(/read hello 1/);
-      assert.deepEqual(await exit, [7, null]);
-    } finally {
-      await cluster.stop();
-    }
-  },
-);

@@ -1,11 +1,16 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { connect, startTestCluster } from "quorate";
+import { after, before, test } from "node:test";
+import { connect, startTestCluster, type TestCluster } from "quorate";
 
 import { quorate as command } from "../../../quorate/command.ts";
 
+let cluster: TestCluster;
+before(async () => {
+  cluster = await startTestCluster({ nodes: 1 });
+});
+after(() => cluster.stop());
+
 test("quorate bench measures puts, gets and lock rounds, and leaves nothing behind", async () => {
-  await using cluster = await startTestCluster();
   const args = ["bench", "--callers", "8", "--duration", "200ms", "--endpoints", cluster.endpoints.join(",")];
   const { code, stdout, stderr } = await command([...args, "--json"]);
   assert.equal(code, 0, stderr);
@@ -29,7 +34,6 @@ test("quorate bench measures puts, gets and lock rounds, and leaves nothing behi
 });
 
 test("quorate bench --availability says how many nines its calls can show", async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
   const args = ["bench", "--endpoints", cluster.endpoints.join(","), "--availability"];
   const { code, stdout, stderr } = await command([...args, "1s"]);
   assert.equal(code, 0, stderr);
