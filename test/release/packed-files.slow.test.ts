@@ -8,7 +8,7 @@ test("the package has its licence, its manual and its build, and no sources", as
   const paths = files.map(({ path }) => path);
   const top = new Set(paths.map((path) => path.split("/")[0]).filter((name) => !name.endsWith(".md")));
   const folders = ["bench", "bin", "deploy", "dist", "docs", "examples"];
-  assert.deepEqual([...top].sort(), ["LICENSE", ...folders, "package.json", "packages", "sim", "template"]);
+  assert.deepEqual(top, new Set(["LICENSE", ...folders, "package.json", "packages", "sim", "template"]));
   const filesIn = (folder) => paths.filter((path) => path.startsWith(`${folder}/`)).sort();
   assert.deepEqual(filesIn("packages/log"), ["packages/log/FORMAT.md", "packages/log/README.md"]);
   for (const folder of ["bench", "packages/kv", "packages/lock", "packages/paxos", "sim"])

@@ -11,6 +11,8 @@ const SLOW_FILES_PER_PROCESS_MAX = 20;
 /** Hooks of a file, what it awaits while it loads, and its changes to the process would affect the tests of other files. */
 const NEEDS_OWN_PROCESS =
   /^(?:before|after)(?:Each)?\(|^(?:(?:const|let) .* = \(?)?await |\bprocess\.(?:chdir\(|env\[.*\] = )/mu;
+const VIRTUAL_CLUSTER = /\/virtual-(?:cluster|replicas)\.ts"/u;
+const REAL_PARTS = /from "(?:quorate"|node:(?:child_process|http|net)"|.*\/command\.ts")/u;
 
 /** These take minutes. They start first, in this order, so that no core is idle while the last of them ends. */
 const LONG_FILES = [
@@ -41,7 +43,9 @@ function rankOf(file: string): number {
 
 /** Such a file starts real nodes, and waits for much of its time. */
 export function isInRealTime(file: string): boolean {
-  return tierOf(file) !== "quick" && !isUnitTest(file);
+  if (tierOf(file) === "quick" || isUnitTest(file)) return false;
+  const source = readFileSync(file, "utf8");
+  return !VIRTUAL_CLUSTER.test(source) || REAL_PARTS.test(source);
 }
 
 function canShare(file: string): boolean {
