@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import type * as Library from "quorate";
-import { limitMs } from "../real-time.ts";
 import { until } from "./processes.ts";
 import { loadMachines, type Machines, type Release, type Room, type RoomCommand } from "./releases.ts";
 
 const ROOMS = 8;
 /** A service pauses this long after a round, unless `progress` waits for it. A starting node needs the CPU time. */
 const PAUSE_MS = 1_000;
-const OPTIONS = { timeoutMs: limitMs(60_000) };
+const OPTIONS = { timeoutMs: 60_000 };
 
 type Service = "keys" | "locks" | "account" | "rooms" | "jobs" | "transactions" | "wallets" | "leases";
 
@@ -176,7 +175,7 @@ export class Load {
 
   /** The worker ends with the load, so the last job need not be done. */
   async #addJob(round: number): Promise<void> {
-    await this.#queue.add(round, { timeoutMs: limitMs(10_000) });
+    await this.#queue.add(round);
     await until(`job ${round} is done`, () => this.#jobsDone.has(round) || this.#stop.signal.aborted);
   }
 
