@@ -30,10 +30,12 @@ test("the pages on error codes, faults, limits and rules say what the source say
   assert.equal(read("docs/internals/rules.md"), rulesPage(ROOT), OUT_OF_DATE);
 });
 
+const CODE_AND_OUTCOME = /new QuorateError\(\s*"(\w+)",(?:(?!\{\s*outcome\b).)*\{\s*outcome: "([\w-]+)"/gsu;
+
 test("the page on error codes has each outcome with which the packages create an error", () => {
   const created = sources
     .filter(({ file }) => file.startsWith("packages/"))
-    .flatMap(({ text }) => [...text.matchAll(/new QuorateError\(\s*"(\w+)",\s*"([\w-]+)"/gu)]);
+    .flatMap(({ text }) => [...text.matchAll(CODE_AND_OUTCOME)]);
   assert.ok(created.length > 100);
   const missing = created.filter(([, code, outcome]) => OUTCOMES[code]?.includes(outcome) === false);
   assert.deepEqual([...new Set(missing.map(([, code, outcome]) => `${code} ${outcome}`))], []);
