@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, startTestCluster } from "quorate";
-import { exportedNames } from "../release/exported-types.ts";
+import { exportedNames, missingTypes } from "../release/exported-types.ts";
 import { ROOT } from "../runner/find.ts";
 
 const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
@@ -23,8 +23,23 @@ test("the package exports the listed names, and no others", () => {
   assert.deepEqual(names, readFileSync(file, "utf8").trimEnd().split("\n"));
 });
 
+test("the package exports every type that appears in what it exports", () => {
+  const entries = Object.values(manifest.exports)
+    .filter((target) => typeof target !== "string")
+    .map((target) => join(ROOT, target.default.replace(/\.js$/u, ".d.ts")));
+  // These only infer the types of an application. release/application.ts checks that its declarations need none of them.
+  const inferring =
+    /^(?:Awaitable|Deferred|FieldOf|FieldsByName|FirstField|Functions|Index|NamedIndex|Nothing|RoomFunction|Rules|Untyped|UpToFour|Validated),/u;
+  // How hosts and the built-in machines keep rows on disk is no promise yet.
+  const rows = /^(?:LogRows|RowFiles|RowMachine|RowSums),/u;
+  assert.deepEqual(
+    missingTypes(entries).filter((line) => !inferring.test(line) && !rows.test(line)),
+    [],
+  );
+});
+
 test("a node reports the version of the package in its status and its metrics", async () => {
-  await using cluster = await startTestCluster();
+  await using cluster = await startTestCluster({ nodes: 1 });
   const endpoint = cluster.endpoints[0]!;
   await using client = connect(cluster.endpoints);
   assert.equal((await client.client.status(endpoint)).version, manifest.version);

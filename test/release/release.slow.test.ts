@@ -8,7 +8,6 @@ import { freePorts } from "quorate";
 
 import { IS_ABRIDGED } from "../abridged.ts";
 import { testApplication } from "./application.ts";
-import { missingTypes } from "./exported-types.ts";
 import { up } from "../quorate/command.ts";
 import { findBrokenLinks, pagesIn } from "../docs/pages.ts";
 import { installRelease, ROOT, runIn } from "./installed.ts";
@@ -179,25 +178,6 @@ describe("the release, installed alone into an empty folder", () => {
       );
       assert.equal(stdout, "", tsc);
     }
-  });
-
-  test("exports every type that appears in what it exports", () => {
-    const home = join(folder, "node_modules/quorate");
-    const { exports } = JSON.parse(readFileSync(join(home, "package.json"), "utf8")) as {
-      exports: Record<string, string | { default: string }>;
-    };
-    const entries = Object.values(exports)
-      .filter((target) => typeof target !== "string")
-      .map((target) => join(home, target.default.replace(/\.js$/u, ".d.ts")));
-    // These only infer the types of an application. application.ts checks that its declarations need none of them.
-    const inferring =
-      /^(?:Awaitable|Deferred|FieldOf|FieldsByName|FirstField|Functions|Index|NamedIndex|Nothing|RoomFunction|Rules|Untyped|UpToFour|Validated),/u;
-    // How hosts and the built-in machines keep rows on disk is no promise yet.
-    const rows = /^(?:LogRows|RowFiles|RowMachine|RowSums),/u;
-    assert.deepEqual(
-      missingTypes(entries).filter((line) => !inferring.test(line) && !rows.test(line)),
-      [],
-    );
   });
 });
 

@@ -67,7 +67,10 @@ export const REASON_CODES: { readonly [R in Reason]: CodeWithReasons } = {
   "not-a-member": "BAD_OPTION",
 };
 
-/** Like `Reason`, for failures that only Quorate's own code acts on. It survives a change of the error's code. */
+/**
+ * Like `Reason`, for failures that only Quorate's own code acts on. It survives a change of the error's code.
+ * @hidden
+ */
 export type InnerReason =
   /** The group refuses writes to keyspaces while a backup has paused it. */
   | "backup-pause"

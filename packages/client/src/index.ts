@@ -20,6 +20,7 @@
  * @packageDocumentation
  */
 
+export type { InnerReason, RefusalFields } from "@quorate/base";
 export type {
   CallFrame,
   ClientFrame,
