@@ -191,6 +191,14 @@ test("calls beyond the sample reach a new version in a snapshot, and a trim dele
   await world.until(async () => (await countFirstPage()) === 0);
 });
 
+test("a report has the fields without which a replica of 0.8.0 would neither audit nor await outcomes", async (t) => {
+  const { client, barrier } = await (await start(t)).open(versioned(1));
+  await barrier();
+  const { entries } = await client.tenants("log.db").at("snapshots").range({ prefix: "replica/" });
+  const { audits, publishesOutcomes } = JSON.parse(entries[0].text);
+  assert.deepEqual({ audits, publishesOutcomes }, { audits: true, publishesOutcomes: true });
+});
+
 test("a new replica halts while only a stopped one has a result, and loads it after that one's upgrade", async (t) => {
   const { world, open, operator } = await start(t);
   const old = await open(versioned(1));

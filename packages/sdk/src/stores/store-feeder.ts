@@ -460,8 +460,10 @@ export class StoreFeeder<Command, Result> {
       hasSnapshots,
       digestVersion: hasDigest && !isOutvoted ? digestVersion : null,
       holds: this.#loader.holds,
+      audits: true,
       awaitsSnapshot: this.state.current === "awaiting-snapshot",
       silentEngine: this.#handover.silentEngine,
+      publishesOutcomes: this.witness !== null,
       engine: versions?.engine,
       format: versions?.format,
     };

@@ -19,10 +19,14 @@ export interface ReplicaReport {
   readonly digestVersion: number | null;
   /** The snapshot that it loads, or after which it catches up (log rule 12). `number` is 0 once the chunks may go. */
   readonly holds: { readonly number: number; readonly position: string } | null;
+  /** Only replicas of 0.8.0 read this. They audit with no replica that lacks it. */
+  readonly audits: true;
   /** Whether it stands still after `index`, until it has a snapshot (log rule 23). */
   readonly awaitsSnapshot: boolean;
   /** The engine whose replicas it has awaited in vain, so that the writer of its snapshot need not await them again. */
   readonly silentEngine?: string | undefined;
+  /** Only replicas of 0.8.0 read this. They await no outcome from a replica that lacks it. */
+  readonly publishesOutcomes: boolean;
   /** These two are from `StoreVersions`, which only a built-in store has. */
   readonly engine?: string | undefined;
   readonly format?: number | undefined;
