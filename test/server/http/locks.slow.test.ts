@@ -8,7 +8,7 @@ import { after, test } from "node:test";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import type { EmbeddedNode, NodeOptions } from "quorate";
 import { formatOwnerUri } from "@quorate/net/node";
-import { OPERATIONS } from "../../../packages/server/src/http/locks/operations.ts";
+import { OPERATIONS } from "../../../packages/server/src/http/locks/lock-api.ts";
 import { hashOf, newToken } from "../../../packages/server/src/security/tokens.ts";
 import { writeTokens } from "../../quorate/write-tokens.ts";
 import { embeddedCluster, until } from "../embedded-cluster.ts";

@@ -18,8 +18,10 @@ import type { Quorate } from "@quorate/sdk";
 import { type HttpHandler, send } from "../pages.ts";
 import { admitPage, authorize, type CallerRules, type Connection, connectionOf } from "./callers.ts";
 import { HttpFailure, refusal, toFailure } from "./failures.ts";
-import { type CallResult, type LockCall, type Operation, OPERATIONS } from "./operations.ts";
+import { LEASE_OPERATIONS } from "./lease-operations.ts";
+import type { CallResult, LockCall, Operation } from "./operation.ts";
 import { parseBody, parseQuery, readBody } from "./read-input.ts";
+import { READ_OPERATIONS } from "./read-operations.ts";
 import { type QuotaLimits, RequestQuota } from "./request-quota.ts";
 
 /** If this node dies, its waiters stay in their queues for this long, and may be granted locks that nobody uses. */
@@ -31,6 +33,8 @@ const SESSION_TTL_MS = 5_000;
 const IDLE_MS = 60_000;
 /** A node that stops waits at most this long for the calls in flight, and for the end of its session. */
 const STOP_MS = 250;
+
+export const OPERATIONS: ReadonlyMap<string, Operation> = new Map([...LEASE_OPERATIONS, ...READ_OPERATIONS]);
 
 const PREFLIGHT_HEADERS = {
   "access-control-allow-headers": "authorization, content-type",
@@ -124,12 +128,13 @@ export class LockApi {
     quota.add(connection.countedAddress, tokenName);
     this.#openCount += 1;
     try {
-      const { body: reply, unclaimedId } = await this.#run(call, connection, tokenName, authorizeCall);
+      const { body: reply, decline } = await this.#run(call, connection, tokenName, authorizeCall);
       const failure = this.#findFailure(authorizeCall);
       if (failure === null && request.socket.writable) return this.#reply(response, 200, reply);
-      if (unclaimedId !== undefined) await this.#release(unclaimedId);
+      // If this fails, the lease ends at its deadline, as after a reply that the network has lost.
+      await decline?.().catch(options.triage);
       // The call has taken effect, unless this node has undone it.
-      if (failure !== null && unclaimedId === undefined)
+      if (failure !== null && decline === undefined)
         throw new HttpFailure(failure.status, { ...failure.body, outcome: "unknown" });
       if (failure !== null) throw failure;
     } finally {
@@ -153,7 +158,7 @@ export class LockApi {
     const stopListening = waiter && onAbort(connection.closed, () => waiter.controller.abort());
     if (waiter !== null) this.#waiters.add(waiter);
     try {
-      return await this.#client.use((quorate) => call.run(quorate, { defaultOwner, signal }), IDLE_MS);
+      return await this.#client.use((quorate) => call.run(quorate, { defaultOwner, tokenName, signal }), IDLE_MS);
     } catch (error) {
       const failure = this.#toFailure(error, call.repeatAdvice);
       const cause: unknown = failure.body.code === "CLOSED" ? stoppingFailure() : signal?.reason;
@@ -163,11 +168,6 @@ export class LockApi {
       stopListening?.();
       if (waiter !== null) this.#waiters.delete(waiter);
     }
-  }
-
-  /** If this fails, the lease ends at its deadline, as after a reply that the network has lost. */
-  async #release(id: string): Promise<void> {
-    await this.#client.use(({ lock }) => lock.release(id), IDLE_MS).catch(this.#options.triage);
   }
 
   #dismissRefusedWaiters(): void {
