@@ -139,6 +139,7 @@ const etcd = {
 };
 
 const wants = [{ lock: "a", mode: "exclusive", permits: 0, permitsMax: 0 }];
+const requester = { tokenName: "billing", hasOwner: true };
 const lock = ofKinds({
   acquire: { claim: 1, wants, wait: true, delayMs: 0, sessionTtlMs: 1, value: bytes },
   cancel: { claim: 1 },
@@ -155,6 +156,18 @@ const lock = ofKinds({
     value: bytes,
     deadline: { ttlMs: 1, secret: "" },
   },
+  "acquire-with-requester": {
+    kind: "acquire",
+    claim: 1,
+    wants,
+    wait: true,
+    delayMs: 0,
+    sessionTtlMs: 1,
+    value: bytes,
+    deadline: { ttlMs: 1, secret: "0".repeat(32) },
+    requester,
+  },
+  withdraw: { secret: "0".repeat(32), locks: ["a"], value: bytes, requester },
   collect: { claim: 1 },
   extend: { lease: { sequence: 1, secret: "0".repeat(32), locks: ["a"] }, ttlMs: 1 },
   "release-lease": { lease: { sequence: 1, secret: "0".repeat(32), locks: ["a"] } },

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { QuorateError } from "@quorate/base";
 import { compare, operation } from "@quorate/kv";
@@ -804,7 +805,11 @@ class LocksModel {
 
   /** After `waitMs`, the caller goes on while it waits. */
   async #startLease(caller: Caller, names: string[], { isRepeatable, ...options }, waitMs = 6): Promise<LeaseRequest> {
-    if (isRepeatable) options.requestId = `00000000-0000-4000-8000-${String(++this.#count).padStart(12, "0")}`;
+    if (isRepeatable)
+      options.requestId = createHash("sha256")
+        .update(`${++this.#count}`)
+        .digest("hex")
+        .slice(0, 32);
     const request = new LeaseRequest(this, this.#leases, caller, names, {
       ...options,
       value: this.#uniqueText(caller),

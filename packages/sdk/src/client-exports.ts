@@ -162,6 +162,7 @@ export {
   type LockClient,
   type LockListing,
   type LockMode,
+  type WithdrawOptions,
 } from "@quorate/lock";
 export {
   type BoundWriteResult,

@@ -58,13 +58,14 @@ test("an extension keeps the id and the token, and never shortens the lease", as
   assert.equal(log.machine.dueMs(), 14_000);
 });
 
-test("an old id frees nothing, even if a later lease has the same requestId", async () => {
-  const { ann, ben } = createScene();
-  const old = await ann.lease("a", REPEATABLE);
-  assert.equal(await ben.release(old.id), true);
-  const later = await ann.lease("a", REPEATABLE);
-  assert.deepEqual([await ben.release(old.id), await ben.validate("a", later.token)], [false, true]);
-  await assert.rejects(ben.extend(old.id), ENDED);
+test("an old id frees nothing, even if a later lease has the same secret", async () => {
+  const { clock, callers } = createScene();
+  const ann = lock(callers[0], clock, { drawSecret: () => "a".repeat(32) });
+  const old = await ann.lease("a", TERMS);
+  assert.equal(await ann.release(old.id), true);
+  const later = await ann.lease("a", TERMS);
+  assert.deepEqual([await ann.release(old.id), await ann.validate("a", later.token)], [false, true]);
+  await assert.rejects(ann.extend(old.id), ENDED);
 });
 
 test("a key with another secret or other locks names no lease, and no listing has the secret", async () => {
@@ -108,25 +109,9 @@ test("a waiter that gives up or dies leaves the queue", async () => {
   assert.equal((await ben.describe("a")).waiterCount, 0);
 });
 
-test("a repetition takes the place of the first request in the queue", async () => {
-  const { ann, ben, cat } = createScene();
-  const held = await cat.acquire("a");
-  const first = assert.rejects(ann.lease("a", REPEATABLE), { code: "LOCK_LOST", message: /same requestId/ });
-  await settled();
-  const behind = cat.acquire("a");
-  await settled();
-  const again = ben.lease("a", REPEATABLE);
-  await first;
-  assert.equal((await cat.describe("a")).waiterCount, 2);
-  await held.release();
-  const lease = await again;
-  await ben.release(lease.id);
-  assert.ok((await behind).token > lease.token);
-});
-
 for (const kind of ["acquire", "collect"])
   for (const isRepeatable of [false, true])
-    test(`if the reply to ${kind} is lost, the lease is ${isRepeatable ? "kept for a repetition" : "released"}`, async () => {
+    test(`if the reply to ${kind} is lost, a lease ${isRepeatable ? "with" : "without"} a requestId is given back`, async () => {
       const { callers, ann, ben } = createScene();
       const held = kind === "collect" ? await ben.acquire("a") : null;
       loseReply(callers[0], kind);
@@ -135,10 +120,24 @@ for (const kind of ["acquire", "collect"])
       await held?.release();
       await failing;
       await settled();
-      const { occupants } = await ben.describe("a");
-      assert.equal(occupants.length, isRepeatable ? 1 : 0);
-      if (isRepeatable) assert.equal((await ben.lease("a", REPEATABLE)).token, occupants[0].token);
+      assert.deepEqual((await ben.describe("a")).occupants, []);
+      if (isRepeatable) await ben.lease("a", REPEATABLE);
     });
+
+test("after a long wait, a caller that counts from before its call has most of ttlMs left", async () => {
+  for (const waitMs of [2_000, 11_500, 35_000, 300_000]) {
+    const { log, clock, ann, ben } = createScene();
+    const held = await ben.lease("a", { ttlMs: 600_000 });
+    const waiting = ann.lease("a", { ttlMs: 1_000, timeoutMs: 0 });
+    await clock.pass(waitMs);
+    log.advanceTo(waitMs);
+    await ben.release(held.id);
+    const { validMs } = await waiting;
+    assert.ok(validMs - waitMs > 850, `${validMs - waitMs} ms are left after ${waitMs} ms`);
+    assert.ok(validMs < (log.machine.dueMs() * 0.98) / 1.02, "the log keeps it for longer, even if the clocks drift");
+    assert.ok(log.machine.dueMs() - waitMs < 1_000 + waitMs * 0.041, "it blocks the lock no longer than it must");
+  }
+});
 
 test("a revoked lease keeps its lock until its deadline, and cannot be extended or repeated", async () => {
   const { log, ann, ben } = createScene();

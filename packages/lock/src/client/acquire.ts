@@ -18,7 +18,14 @@ import type { Deadline } from "../machine/lock-request.ts";
 import type { ClaimStatus } from "../machine/status.ts";
 import { Cancellation } from "./cancellation.ts";
 import type { RequestConfirmer } from "./request-confirmer.ts";
-import { type Acquisition, collectGrant, createRequest, type CreatedRequest, watchRequest } from "./request-steps.ts";
+import {
+  type Acquisition,
+  collectGrant,
+  createRequest,
+  type CreatedRequest,
+  needsUpgrade,
+  watchRequest,
+} from "./request-steps.ts";
 import { joinNames, sessionEndedError, takenError, unexpectedAnswerError } from "./errors.ts";
 import { HeldLock } from "./held-lock.ts";
 import { WaitDiagnosis } from "./wait-diagnosis.ts";
@@ -49,7 +56,8 @@ export async function acquireLocks(requested: Acquisition): Promise<HeldLock | n
       try {
         created = await createRequest(acquisition, diagnosis, cancellation);
       } catch (error) {
-        if (acquisition.deadline === undefined || !lacksDeadlines(error)) throw error;
+        if (acquisition.deadline === undefined || !needsUpgrade(error)) throw error;
+        // Only the holder's own timer then enforces `holdMsMax`.
         acquisition = { ...acquisition, deadline: undefined };
         continue;
       }
@@ -77,11 +85,6 @@ export async function acquireLocks(requested: Acquisition): Promise<HeldLock | n
     diagnosis.end();
     cancellation.end();
   }
-}
-
-/** Whether the version with deadlines is not in force yet. Only the holder's own timer then enforces `holdMsMax`. */
-function lacksDeadlines(error: unknown): boolean {
-  return error instanceof QuorateError && error.outcome === "not-applied" && error.code === "NOT_ACTIVE";
 }
 
 /** A lock request holds its locks under `token`. Its lease counts from `sentAt`. */

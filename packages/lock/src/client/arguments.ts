@@ -12,6 +12,7 @@ import {
   LOCKS_PER_REQUEST_MAX,
 } from "../machine/limits.ts";
 import type { LockClient } from "./lock-client.ts";
+import { requestIdRule as requestId } from "./request-id.ts";
 
 const { anyOf, anything, callback, duration, flag, knownFields, listOf, optional, options, text, wholeNumber } =
   argument;
@@ -32,11 +33,6 @@ const modeOptions = {
 };
 const acquireOptions = options({ ...waitOptions, ...modeOptions });
 const ttlMs = wholeNumber(LEASE_TTL_MS_MIN, LEASE_TTL_MS_MAX);
-/** Two requests with one `requestId` share a lease, so the name of a job or an order would break mutual exclusion. */
-const requestId: argument.ArgumentRule = (given) =>
-  typeof given === "string" && /^[\da-f]{8}(-?[\da-f]{4}){4}[\da-f]{8}$/iu.test(given)
-    ? ""
-    : "a new random UUID, or 32 random hexadecimal digits";
 const leaseOptions = knownFields({
   ...Object.fromEntries(
     Object.entries({ ...queueOptions, ...modeOptions, requestId }).map(([key, rule]) => [key, optional(rule)]),
@@ -76,6 +72,15 @@ export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
   lease: asWrite({ names, options: leaseOptions }, "Pass a random UUID as requestId instead"),
   extend: { id: text(1), options: options({ ...CALL_OPTIONS, ttlMs }) },
   release: { id: text(1), options: options(CALL_OPTIONS) },
+  withdraw: {
+    names,
+    options: knownFields({
+      requestId,
+      value: optional(value),
+      timeoutMs: optional(duration),
+      signal: optional(argument.abortSignal),
+    }),
+  },
   describe: { name, options: options(READ_OPTIONS) },
   list: {
     options: options({

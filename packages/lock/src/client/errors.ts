@@ -26,7 +26,7 @@ const REFUSALS: { readonly [R in LockRefusal]: readonly [code: Code, words: stri
   "leases-max": ["OVERLOADED", `leases hold or wait for ${LEASES_MAX} locks, which is the limit. Release some.`],
   "secret-in-use": [
     "REFUSED",
-    "an earlier request with this requestId had other locks, or another mode, ttlMs or delayMs. Repeat it unchanged, or use a new key.",
+    "an earlier request with this requestId had other locks, or another token, owner, mode, ttlMs or delayMs. Repeat it unchanged, or draw a new random requestId.",
   ],
 };
 
@@ -41,6 +41,26 @@ export function refusedError(reason: LockRefusal, locks: string): QuorateError {
     outcome: "not-applied",
     detail: { reason, lock: locks },
     reason: reason === "secret-in-use" ? "key-reused" : null,
+  });
+}
+
+/** Creates the error for a `withdraw` that does not match the request with its `requestId`. */
+export function foreignRequestError(locks: string): QuorateError {
+  const message = `Withdrawing the request for ${locks}: the request with this requestId has other locks, or another token or owner. If it is yours, pass those of the request.`;
+  return new QuorateError("REFUSED", message, {
+    outcome: "not-applied",
+    detail: { lock: locks },
+    reason: "key-reused",
+  });
+}
+
+/** Creates the error for a copy of a request that has ended (lock rule 14). */
+export function requestEndedError(locks: string): QuorateError {
+  const message = `Acquiring ${locks}: the request with this requestId has ended. It was withdrawn, or its lease was released, was revoked or has expired. To ask again, draw a new requestId.`;
+  return new QuorateError("LOCK_LOST", message, {
+    outcome: "not-applied",
+    detail: { lock: locks },
+    reason: "lease-ended",
   });
 }
 

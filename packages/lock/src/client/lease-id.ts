@@ -28,8 +28,3 @@ export function decodeLeaseId(id: string): LeaseKey {
 export function drawSecret(): string {
   return crypto.getRandomValues(new Uint8Array(16)).toHex();
 }
-
-/** @param requestId - a UUID, with or without its hyphens. */
-export function secretOfRequestId(requestId: string): string {
-  return requestId.replaceAll("-", "").toLowerCase();
-}

@@ -1,20 +1,22 @@
 /**
- * Acquires, extends and releases leases: grants that belong to no session (lock rules 7 to 10).
+ * Acquires, extends and releases leases: grants that belong to no session (lock rules 7 to 15).
  *
  * 1. The command `acquire` has a secret. If the locks are free, it returns the lease.
  * 2. Otherwise the lock request waits in the session of this client, so it leaves the queue if the client dies.
  * 3. After the grant, `collect` turns it into the lease.
+ * 4. If too little of its time is left, the client extends it.
  *
  * Invariants:
  * - The time for which a lease is valid counts from the sending of the command that has reported its deadline.
  * - If the caller gets no lease, and nobody else knows the secret, the lock request leaves the log.
- * - With a `requestId`, a repetition of the request may be using the lease. So this client never releases it by itself.
+ * - With a `requestId`, a repetition of the request may be using the lease. So this client cancels only its own copy.
  */
 import { type Clock, forwardAbort, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
 import { type Caller, type CallOptions, LocalLease, localLeaseMs } from "@quorate/machine";
 
 import type { Deadline } from "../machine/lock-request.ts";
-import { decodeResult, encodeCommand, type LeaseKey, type LockResult } from "../machine/command.ts";
+import { decodeResult, encodeCommand, type LeaseKey, type LockCommand, type LockResult } from "../machine/command.ts";
+import { LEASE_TTL_MS_MAX } from "../machine/limits.ts";
 import { Cancellation } from "./cancellation.ts";
 import {
   type Acquisition,
@@ -22,17 +24,29 @@ import {
   createRequest,
   type CreatedRequest,
   DEADLINE_ADDRESS,
+  needsUpgrade,
+  REQUESTER_ADDRESS,
   watchRequest,
   withdrawRequest,
 } from "./request-steps.ts";
-import { joinNames, lossOf, lostError, sessionEndedError, unexpectedAnswerError } from "./errors.ts";
+import {
+  foreignRequestError,
+  joinNames,
+  lossOf,
+  lostError,
+  requestEndedError,
+  sessionEndedError,
+  unexpectedAnswerError,
+} from "./errors.ts";
 import { encodeLeaseId } from "./lease-id.ts";
 import type { Lease } from "./lock-client.ts";
 import { WaitDiagnosis } from "./wait-diagnosis.ts";
 
 /** A new lease is extended at most this often, if half of its time has passed before the reply arrives (lock rule 3). */
 const REFRESHES_MAX = 2;
-/** A call may exceed its time limit by this much for a `collect` in flight, and again for the release of a lease that it gives up. */
+/** A new lease is lengthened if the drift of the clocks during its wait has cost more than this share of it (lock rule 15). */
+const DRIFT_SHARE_MAX = 1 / 10;
+/** A call may exceed its time limit by this much to turn a grant into its lease, and again for the release of a lease that it gives up. */
 const GRACE_MS = 1_000;
 
 type LeaseResult = Extract<LockResult, { kind: "lease" }>;
@@ -43,10 +57,23 @@ interface Report {
   readonly sentAt: LeaseTime;
 }
 
+/** The option by which a node makes a call for one of its HTTP callers. */
+export const RELAY: unique symbol = Symbol("relay");
+
+export interface Relay {
+  /** See `Requester`. */
+  readonly tokenName: string;
+  /** Takes the place of the client's `owner`. */
+  readonly defaultValue?: Uint8Array;
+  /** Gets the function to call if the lease cannot be passed on. That never ends a lease which another copy has got. */
+  readonly onLease?: (decline: () => Promise<void>) => void;
+}
+
+export type Relayed<Options> = Options & { readonly [RELAY]?: Relay };
+
 export interface LeaseAcquisition extends Acquisition {
   readonly deadline: Deadline;
-  /** Whether the secret is the caller's `requestId`. */
-  readonly isRepeatable: boolean;
+  readonly relay: Relay | undefined;
 }
 
 export class Leases {
@@ -62,7 +89,8 @@ export class Leases {
 
   async acquire(requested: LeaseAcquisition): Promise<Lease> {
     const calledMs = this.#clock.read().nowMs;
-    const { deadline, wants, isRepeatable } = requested;
+    const { deadline, wants } = requested;
+    const isRepeatable = requested.requester !== undefined;
     const anyRequest = { sequence: 0, secret: deadline.secret, locks: wants.map(({ lock }) => lock) };
     const { promise: released, resolve: onReleased } = Promise.withResolvers<void>();
     const releaseLease = (): Promise<void> => this.release(anyRequest, { timeoutMs: 0 }).then(() => onReleased());
@@ -72,17 +100,27 @@ export class Leases {
     let created: CreatedRequest | null = null;
     let report: Report | null = null;
     try {
-      created = await createRequest(acquisition, diagnosis, cancellation);
+      created = await createRequest(acquisition, diagnosis, cancellation).catch((error: unknown) => {
+        if (!isRepeatable || !needsUpgrade(error)) throw error;
+        return createRequest({ ...acquisition, requester: undefined }, diagnosis, cancellation);
+      });
       if (created === null) throw await diagnosis.createError("at once (ifAvailable)");
       const { confirmer, result, sentAt } = created;
       confirmer.dequeuer.noteReply(sentAt.nowMs, "exact");
       if (result.kind === "claim") diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
       report = result.kind === "lease" ? { result, sentAt } : await waitForLease(acquisition, created, cancellation);
+      if (report.result.state === "ended") throw requestEndedError(joinNames(acquisition));
       const key = { ...anyRequest, sequence: report.result.sequence };
       let lease = this.#createLease(key, report, confirmer.lease.clock, calledMs);
       const usefulMs = localLeaseMs(deadline.ttlMs, this.#drift) / 2;
-      for (let count = 0; count < REFRESHES_MAX && lease.remainingMs() <= usefulMs; count++)
-        lease = await this.extend(key, 0, { timeoutMs: 0, signal: cancellation.signal }, calledMs);
+      for (let count = 0; count < REFRESHES_MAX; count++) {
+        const driftMs = this.#findDriftSince(calledMs);
+        const needsAllowance = count === 0 && driftMs > deadline.ttlMs * DRIFT_SHARE_MAX;
+        if (!needsAllowance && lease.remainingMs() > usefulMs) break;
+        const ttlMs = Math.min(deadline.ttlMs + driftMs, LEASE_TTL_MS_MAX);
+        lease = await this.extend(key, ttlMs, graceOptionsOf(acquisition, cancellation), calledMs);
+      }
+      acquisition.relay?.onLease?.(() => withdrawRequest(acquisition, null));
       return lease;
     } catch (cause) {
       if (created !== null) void withdrawRequest(acquisition, null);
@@ -122,6 +160,22 @@ export class Leases {
     return result.released;
   }
 
+  async withdraw(
+    request: Omit<Extract<LockCommand, { kind: "withdraw" }>, "kind">,
+    options: CallOptions,
+  ): Promise<boolean> {
+    const reply = await this.#caller.call(REQUESTER_ADDRESS, encodeCommand({ kind: "withdraw", ...request }), options);
+    const result = decodeResult(reply.bytes);
+    if (result.kind === "refused") throw foreignRequestError(request.locks.join(", "));
+    if (result.kind !== "released") throw unexpectedAnswerError("withdraw", result.kind);
+    return result.released;
+  }
+
+  /** Returns the log time that makes up for what `validMs` takes off a wait since `calledMs`. */
+  #findDriftSince(calledMs: number): number {
+    return Math.floor(((this.#clock.read().nowMs - calledMs) * 2 * this.#drift) / (1 - this.#drift));
+  }
+
   /** @param clock - the one of which `sentAt` is a reading. */
   #createLease(key: LeaseKey, { result, sentAt }: Report, clock: LeaseClock, calledMs: number): Lease {
     const { state, token, remainingMs } = result;
@@ -140,28 +194,31 @@ export class Leases {
   }
 }
 
+/** In a long queue, each grant comes just before its waiter's deadline (lock rule 4). None of them would be used without the grace. */
+function graceOptionsOf({ clock, signal }: Acquisition, { deadlineMs }: Cancellation): CallOptions {
+  const timeoutMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs + GRACE_MS - clock.nowMs()));
+  return { timeoutMs, ...(signal === undefined ? {} : { signal }) };
+}
+
 async function waitForLease(
   acquisition: Acquisition,
   created: CreatedRequest,
-  { signal, deadlineMs }: Cancellation,
+  cancellation: Cancellation,
 ): Promise<Report> {
+  const { signal, deadlineMs } = cancellation;
   const { confirmer } = created;
   const { requestNumber, timeoutMs } = acquisition;
   const stop = new AbortController();
   const stopForwarding = forwardAbort([signal, confirmer.lease.ended], stop);
   const waiter = timeoutMs > 0 ? confirmer.dequeuer.add(requestNumber, deadlineMs, timeoutMs) : null;
   const collectLease = async (): Promise<Report | null> => {
-    // In a long queue, each grant comes just before its waiter's deadline (lock rule 4). None of them would be used without the grace.
-    const limitMs =
-      deadlineMs === Infinity ? 0 : Math.max(0, Math.ceil(deadlineMs - acquisition.clock.nowMs())) + GRACE_MS;
-    const options = { timeoutMs: limitMs, ...(acquisition.signal === undefined ? {} : { signal: acquisition.signal }) };
-    const { result, sentAt } = await collectGrant(acquisition, confirmer, options);
+    const { result, sentAt } = await collectGrant(acquisition, confirmer, graceOptionsOf(acquisition, cancellation));
     if (result.kind === "lease") return { result, sentAt };
     const { state, token } = result.status;
     if (state === "queued" || state === "delayed") return null;
     if (result.session !== confirmer.lease.id) throw sessionEndedError(joinNames(acquisition));
-    const why = "an operator has revoked it, or a later request with the same requestId has taken its place";
-    throw lostError(joinNames(acquisition), token, { reason: "lock-revoked", why });
+    if (state === "none" && acquisition.requester !== undefined) throw requestEndedError(joinNames(acquisition));
+    throw lostError(joinNames(acquisition), token, lossOf("lock-revoked"));
   };
   try {
     return await watchRequest(acquisition, created, waiter, stop.signal, collectLease);
@@ -183,8 +240,8 @@ function resolvesInTime(promise: Promise<void>, clock: Clock): Promise<boolean> 
 
 function unsettledError(acquisition: LeaseAcquisition, error: QuorateError): QuorateError {
   const lock = joinNames(acquisition);
-  const advice = acquisition.isRepeatable
-    ? "Repeat the request with the same requestId."
+  const advice = acquisition.requester
+    ? "Repeat the request with the same requestId, or withdraw it."
     : "This client keeps trying to release it, and otherwise it expires. Pass a requestId to be able to repeat such a request.";
   const message = `Acquiring ${lock}: the wait ended before the cluster had answered, so the lease may exist. ${advice}`;
   return new QuorateError(error.code, message, { outcome: "unknown", detail: { lock }, cause: error });

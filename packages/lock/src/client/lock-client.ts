@@ -58,10 +58,19 @@ export interface LeaseOptions extends Omit<AcquireOptions, "holdMsMax"> {
   /** Does not wait for a busy lock, but throws `DEADLINE` at once. */
   readonly ifAvailable?: boolean | undefined;
   /**
-   * A new random UUID, such as `crypto.randomUUID()` returns. A call with the same `requestId`, in any process, gets the
-   * same lease or the same place in the queue. Keep it as secret as the lease's id.
+   * A new random UUID, such as `crypto.randomUUID()` returns. A call with the same `requestId`, `value` and token, in any
+   * process, gets the same lease or the same place in the queue. Once the lease has ended, such a call throws `LOCK_LOST`.
+   * Keep it as secret as the lease's id.
    */
   readonly requestId?: string;
+}
+
+/** Options of `withdraw`. */
+export interface WithdrawOptions extends CallOptions {
+  /** The `requestId` that `lease` was given. */
+  readonly requestId: string;
+  /** The `value` that `lease` was given, if any. */
+  readonly value?: Uint8Array;
 }
 
 /** Options of `extend`. */
@@ -188,6 +197,11 @@ export interface LockClient {
   extend(id: string, options?: ExtendOptions): Promise<Lease>;
   /** Releases a lease, without a lock delay. Returns false if it had ended already. */
   release(id: string, options?: CallOptions): Promise<boolean>;
+  /**
+   * Ends a request for a lease, whether it waits, holds its locks, or is still on its way. Returns false if it neither
+   * waited nor held them.
+   */
+  withdraw(names: string | readonly string[], options: WithdrawOptions): Promise<boolean>;
   /** Returns the holders and waiters of one lock. */
   describe(name: string, options?: ReadOptions): Promise<LockListing>;
   /**

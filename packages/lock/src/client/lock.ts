@@ -19,7 +19,7 @@ import {
   type SessionLease,
 } from "@quorate/machine";
 
-import type { LockMode, Want } from "../machine/lock-request.ts";
+import type { LockMode, Requester, Want } from "../machine/lock-request.ts";
 import { encodeCommand, type ForcedClaim, decodeResult } from "../machine/command.ts";
 import { LISTED_LOCKS_MAX, LOCK_NAME_LENGTH_MAX, PERMITS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
@@ -30,8 +30,8 @@ import type { Acquisition } from "./request-steps.ts";
 import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
 import { closingError, unexpectedAnswerError } from "./errors.ts";
 import { type HeldLock, interruptHolder } from "./held-lock.ts";
-import { Leases } from "./lease.ts";
-import { decodeLeaseId, drawSecret, secretOfRequestId } from "./lease-id.ts";
+import { Leases, RELAY, type Relayed } from "./lease.ts";
+import { decodeLeaseId, drawSecret } from "./lease-id.ts";
 import type {
   AcquireOptions,
   ExtendOptions,
@@ -41,7 +41,9 @@ import type {
   LeaseOptions,
   LockClient,
   LockListing,
+  WithdrawOptions,
 } from "./lock-client.ts";
+import { secretOfRequestId } from "./request-id.ts";
 import { SharedListings } from "./shared-listings.ts";
 
 /**
@@ -156,15 +158,24 @@ class CallerLocks implements LockClient {
     });
   }
 
-  async lease(names: string | readonly string[], options: LeaseOptions): Promise<Lease> {
-    const { ttlMs, requestId } = options;
-    const secret = requestId === undefined ? this.#drawSecret() : secretOfRequestId(requestId);
+  async lease(names: string | readonly string[], options: Relayed<LeaseOptions>): Promise<Lease> {
+    const { ttlMs, requestId, [RELAY]: relay } = options;
+    const secret = requestId === undefined ? this.#drawSecret() : secretOfRequestId(requestId, [names].flat());
     const acquisition = this.#createAcquisition(names, options, options.ifAvailable ? "throw" : "wait");
     return this.#getLeases().acquire({
       ...acquisition,
+      value: options.value ?? relay?.defaultValue ?? this.#owner,
       deadline: { ttlMs, secret },
-      isRepeatable: requestId !== undefined,
+      requester: requestId === undefined ? undefined : requesterOf(options),
+      relay,
     });
+  }
+
+  async withdraw(names: string | readonly string[], options: Relayed<WithdrawOptions>): Promise<boolean> {
+    const locks = createWants([names].flat(), {}).map((want) => want.lock);
+    const { requestId, value = new Uint8Array(0) } = options;
+    const request = { secret: secretOfRequestId(requestId, locks), locks, value, requester: requesterOf(options) };
+    return this.#getLeases().withdraw(request, callOptionsOf(options));
   }
 
   async extend(id: string, options: ExtendOptions = {}): Promise<Lease> {
@@ -270,6 +281,11 @@ class CallerLocks implements LockClient {
     if (answer.kind !== kind) throw unexpectedAnswerError(kind, answer.kind);
     return { answer: answer as Extract<LockAnswer, { kind: K }>, logTimeMs: reply.logTimeMs };
   }
+}
+
+/** If this client has a token, the node fills in its name. */
+function requesterOf({ value, [RELAY]: relay }: Relayed<{ readonly value?: Uint8Array }>): Requester {
+  return { tokenName: relay?.tokenName ?? "", hasOwner: value !== undefined };
 }
 
 /** Returns the token of the command `force`, in which 0 stands for all holders. */

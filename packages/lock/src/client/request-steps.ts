@@ -13,8 +13,8 @@ import {
   type SessionLease,
 } from "@quorate/machine";
 
-import type { Deadline } from "../machine/lock-request.ts";
-import { DEADLINES_SINCE, decodeResult, encodeCommand, type LockResult } from "../machine/command.ts";
+import type { Deadline, Requester } from "../machine/lock-request.ts";
+import { DEADLINES_SINCE, decodeResult, encodeCommand, type LockResult, REQUESTERS_SINCE } from "../machine/command.ts";
 import { SESSION_TTL_MS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { decodeAnswer, decodeEvent, encodeQuery, encodeWatch } from "../machine/query.ts";
@@ -34,6 +34,8 @@ const PATIENT_MS_MIN = 1_000;
 
 /** The address of the commands that concern deadlines. */
 export const DEADLINE_ADDRESS: string = /* @__PURE__ */ addressOf(LOCK_MACHINE, DEADLINES_SINCE);
+/** The address of the commands that have a requester. */
+export const REQUESTER_ADDRESS: string = /* @__PURE__ */ addressOf(LOCK_MACHINE, REQUESTERS_SINCE);
 
 /** A lock request as its client sees it: the locks, the terms, and how to wait. */
 export interface Acquisition extends DiagnosedRequest {
@@ -43,12 +45,13 @@ export interface Acquisition extends DiagnosedRequest {
   readonly delayMs: number;
   readonly holdMsMax: number;
   readonly deadline: Deadline | undefined;
+  readonly requester?: Requester | undefined;
   readonly value: Uint8Array;
   readonly signal: AbortSignal | undefined;
   readonly onDelayed: ((remainingMs: number) => void) | undefined;
   readonly drift: number;
   /**
-   * Withdraws the lock request, even if it has left its session. Absent if only the session's request may be cancelled.
+   * Withdraws the lock request, even if it has left its session. Absent if only this copy of the request may be cancelled.
    */
   readonly releaseLease?: (() => Promise<unknown>) | undefined;
 }
@@ -114,7 +117,7 @@ export async function createRequest(
 }
 
 async function sendAcquire(
-  { caller, clock, requestNumber, wants, ifBusy, delayMs, value, deadline }: Acquisition,
+  { caller, clock, requestNumber, wants, ifBusy, delayMs, value, deadline, requester }: Acquisition,
   { ttlMs: sessionTtlMs }: SessionLease,
   { signal, deadlineMs }: Cancellation,
 ): Promise<{ readonly result: LockResult; readonly logTimeMs: number; readonly isPatient: boolean }> {
@@ -132,14 +135,25 @@ async function sendAcquire(
     sessionTtlMs,
     value,
     deadline,
+    requester,
   });
   // The client sheds only calls whose deadline it knows.
   const timeoutMs = deadlineMs === Infinity ? 0 : Math.max(1, Math.ceil(deadlineMs - clock.nowMs()));
   // The grant of a lease must be collected anyway.
   const isPatient = wait && !deadline?.secret && (timeoutMs === 0 || timeoutMs >= PATIENT_MS_MIN);
   const options: PatientCallOptions = { timeoutMs, signal, [IS_PATIENT]: isPatient };
-  const reply = await caller.call(deadline === undefined ? LOCK_MACHINE : DEADLINE_ADDRESS, command, options);
+  const deadlineAddress = requester === undefined ? DEADLINE_ADDRESS : REQUESTER_ADDRESS;
+  const reply = await caller.call(deadline === undefined ? LOCK_MACHINE : deadlineAddress, command, options);
   return { result: decodeResult(reply.bytes), logTimeMs: reply.logTimeMs, isPatient };
+}
+
+/**
+ * Whether a command has failed only because an upgrade is incomplete. A node that cannot decode a command does not know
+ * which rights it needs, and so demands those of an admin.
+ */
+export function needsUpgrade(error: unknown): boolean {
+  if (!(error instanceof QuorateError) || error.outcome !== "not-applied") return false;
+  return error.code === "NOT_ACTIVE" || error.reason === "needs-admin";
 }
 
 /**

@@ -17,7 +17,7 @@ import {
   type Versions,
 } from "@quorate/base";
 
-import type { Deadline, LockMode, Want } from "./lock-request.ts";
+import type { Deadline, LockMode, Requester, Want } from "./lock-request.ts";
 import {
   SESSION_TTL_MS_MAX,
   CONFIRMED_REQUESTS_MAX,
@@ -27,6 +27,7 @@ import {
   LOCK_NAME_LENGTH_MAX,
   PERMITS_MAX,
   REASON_LENGTH_MAX,
+  TOKEN_NAME_LENGTH_MAX,
   VALUE_BYTES_MAX,
   LOCKS_PER_REQUEST_MAX,
 } from "./limits.ts";
@@ -62,6 +63,8 @@ export type LockCommand =
       readonly sessionTtlMs: number;
       readonly value: Uint8Array;
       readonly deadline?: Deadline | undefined;
+      /** Present if the secret of `deadline` is a `requestId`, so that further copies of this request may come. */
+      readonly requester?: Requester | undefined;
     }
   /**
    * Starts the deadline of a held lock request, or starts it again. Returns the request's status, or the lease that it has
@@ -72,7 +75,18 @@ export type LockCommand =
   | { readonly kind: "extend"; readonly lease: LeaseKey; readonly ttlMs: number }
   /** Releases a lease. */
   | { readonly kind: "release-lease"; readonly lease: LeaseKey }
-  /** Cancels a waiting lock request. Releases it if it was granted in the meantime. */
+  /**
+   * Ends the request with this `requestId`, whether it waits, is a lease, or has not arrived yet (lock rule 14). The other
+   * fields must be those of its `acquire`.
+   */
+  | {
+      readonly kind: "withdraw";
+      readonly secret: string;
+      readonly locks: readonly string[];
+      readonly value: Uint8Array;
+      readonly requester: Requester;
+    }
+  /** Cancels a waiting lock request. Releases it if it was granted in the meantime. Its other copies keep it alive. */
   | { readonly kind: "cancel"; readonly claim: number }
   /** Cancels those of the lock requests that still wait, and then returns the status of all, as `confirm` does. */
   | { readonly kind: "dequeue"; readonly claims: readonly number[] }
@@ -118,7 +132,7 @@ export interface LeaseKey {
  * - `permits-differ`: the semaphore is in use with a different size.
  * - `locks-max`: `LOCKS_MAX` or `REQUESTS_MAX` is reached.
  * - `waiters-max`, `claims-per-session-max`, `leases-max`: the limit of that name in `limits.ts` is reached.
- * - `secret-in-use`: a request with this secret has other terms.
+ * - `secret-in-use`: a request with this secret has other terms, or another requester.
  */
 export type LockRefusal =
   | "no-session"
@@ -144,7 +158,7 @@ export interface ForcedClaim {
 
 /**
  * Results of the commands. An `acquire` returns `claim`, `lease`, `busy` or `refused`, and a `collect` one of the first
- * two. Each other command has one kind of result.
+ * two. A `withdraw` returns `released` or `refused`. Each other command has one kind of result.
  */
 export type LockResult =
   | { readonly kind: "claim"; readonly session: number; readonly status: ClaimStatus }
@@ -228,13 +242,25 @@ export const checkDeadline: Check<DeadlineTuple> = (value) => {
   return secret === "" ? [ttlMs, secret] : [checkInt(1, LEASE_TTL_MS_MAX)(ttlMs), checkSecret(secret)];
 };
 
+const checkLeaseDeadline: Check<DeadlineTuple> = checkTuple(checkInt(1, LEASE_TTL_MS_MAX), checkSecret);
+
+export type RequesterTuple = readonly [tokenName: string, hasOwner: boolean];
+
+export const checkRequester: Check<RequesterTuple> = checkTuple(checkText(TOKEN_NAME_LENGTH_MAX), checkBoolean);
+
+export function encodeRequester({ tokenName, hasOwner }: Requester): RequesterTuple {
+  return [tokenName.slice(0, TOKEN_NAME_LENGTH_MAX).toWellFormed(), hasOwner];
+}
+
+export function decodeRequester([tokenName, hasOwner]: RequesterTuple): Requester {
+  return { tokenName, hasOwner };
+}
+
+const checkLockNames = checkList(checkLockName, LOCKS_PER_REQUEST_MAX);
+
 type LeaseKeyTuple = readonly [sequence: number, secret: string, locks: readonly string[]];
 
-export const checkLeaseKey: Check<LeaseKeyTuple> = checkTuple(
-  checkCount,
-  checkSecret,
-  checkList(checkLockName, LOCKS_PER_REQUEST_MAX),
-);
+export const checkLeaseKey: Check<LeaseKeyTuple> = checkTuple(checkCount, checkSecret, checkLockNames);
 
 export function encodeLeaseKey({ sequence, secret, locks }: LeaseKey): LeaseKeyTuple {
   return [sequence, secret, locks];
@@ -244,36 +270,31 @@ export function decodeLeaseKey([sequence, secret, locks]: LeaseKeyTuple): LeaseK
   return { sequence, secret, locks };
 }
 
+/** The fields with which each form of `acquire` begins. */
+const ACQUIRE_CHECKS = [
+  checkId,
+  checkWants,
+  checkBoolean,
+  checkDuration(DELAY_MS_MAX),
+  checkDuration(SESSION_TTL_MS_MAX),
+  checkBytes(VALUE_BYTES_MAX),
+] as const;
+
 const commandTuples = tupleCodec(
   checkKinds({
-    1: checkTuple(
-      checkOneOf(1),
-      checkId,
-      checkWants,
-      checkBoolean,
-      checkDuration(DELAY_MS_MAX),
-      checkDuration(SESSION_TTL_MS_MAX),
-      checkBytes(VALUE_BYTES_MAX),
-    ),
+    1: checkTuple(checkOneOf(1), ...ACQUIRE_CHECKS),
     2: checkTuple(checkOneOf(2), checkId),
     3: checkTuple(checkOneOf(3), checkId, checkId),
     4: checkTuple(checkOneOf(4), checkList(checkId, CONFIRMED_REQUESTS_MAX)),
     5: checkTuple(checkOneOf(5), checkLockName, checkCount, checkBoolean, checkText(REASON_LENGTH_MAX)),
     6: checkTuple(checkOneOf(6), checkId, checkId, checkBytes(VALUE_BYTES_MAX)),
     7: checkTuple(checkOneOf(7), checkList(checkId, CONFIRMED_REQUESTS_MAX)),
-    8: checkTuple(
-      checkOneOf(8),
-      checkId,
-      checkWants,
-      checkBoolean,
-      checkDuration(DELAY_MS_MAX),
-      checkDuration(SESSION_TTL_MS_MAX),
-      checkBytes(VALUE_BYTES_MAX),
-      checkDeadline,
-    ),
+    8: checkTuple(checkOneOf(8), ...ACQUIRE_CHECKS, checkDeadline),
     9: checkTuple(checkOneOf(9), checkId),
     10: checkTuple(checkOneOf(10), checkLeaseKey, checkInt(0, LEASE_TTL_MS_MAX)),
     11: checkTuple(checkOneOf(11), checkLeaseKey),
+    12: checkTuple(checkOneOf(12), ...ACQUIRE_CHECKS, checkLeaseDeadline, checkRequester),
+    13: checkTuple(checkOneOf(13), checkSecret, checkLockNames, checkBytes(VALUE_BYTES_MAX), checkRequester),
   }),
 );
 
@@ -296,27 +317,35 @@ export function decodeWants(value: unknown): readonly Want[] {
 export const DEQUEUES_SINCE = 3;
 /** The first version of the machine whose lock requests can have deadlines. */
 export const DEADLINES_SINCE = 4;
+/** The first version of the machine whose commands can have a requester. */
+export const REQUESTERS_SINCE = 5;
+
+type VersionedKind = LockCommand["kind"] | "acquire-with-deadline" | "acquire-with-requester";
+
+function findVersionedKind(command: LockCommand): VersionedKind {
+  if (command.kind !== "acquire" || command.deadline === undefined) return command.kind;
+  return command.requester === undefined ? "acquire-with-deadline" : "acquire-with-requester";
+}
 
 export const lockCommandVersions: Versions<LockCommand, "lock"> = /* @__PURE__ */ commandVersions<
   LockCommand,
   "lock",
-  LockCommand["kind"] | "acquire-with-deadline"
->(
-  (command) => (command.kind === "acquire" && command.deadline !== undefined ? "acquire-with-deadline" : command.kind),
-  {
-    acquire: { since: { lock: 1 } },
-    cancel: { since: { lock: 1 } },
-    release: { since: { lock: 1 } },
-    confirm: { since: { lock: 1 } },
-    force: { since: { lock: 1 } },
-    proclaim: { since: { lock: 1 } },
-    dequeue: { since: { lock: DEQUEUES_SINCE } },
-    "acquire-with-deadline": { since: { lock: DEADLINES_SINCE } },
-    collect: { since: { lock: DEADLINES_SINCE } },
-    extend: { since: { lock: DEADLINES_SINCE } },
-    "release-lease": { since: { lock: DEADLINES_SINCE } },
-  },
-);
+  VersionedKind
+>(findVersionedKind, {
+  acquire: { since: { lock: 1 } },
+  cancel: { since: { lock: 1 } },
+  release: { since: { lock: 1 } },
+  confirm: { since: { lock: 1 } },
+  force: { since: { lock: 1 } },
+  proclaim: { since: { lock: 1 } },
+  dequeue: { since: { lock: DEQUEUES_SINCE } },
+  "acquire-with-deadline": { since: { lock: DEADLINES_SINCE } },
+  collect: { since: { lock: DEADLINES_SINCE } },
+  extend: { since: { lock: DEADLINES_SINCE } },
+  "release-lease": { since: { lock: DEADLINES_SINCE } },
+  "acquire-with-requester": { since: { lock: REQUESTERS_SINCE } },
+  withdraw: { since: { lock: REQUESTERS_SINCE } },
+});
 
 /** Encodes and decodes commands. Decoding throws `TypeError` if a limit is exceeded. Clients import only their half of each codec. */
 export const commandCodec: Codec<LockCommand> = { encode: encodeCommand, decode: decodeCommand };
@@ -324,12 +353,22 @@ export const commandCodec: Codec<LockCommand> = { encode: encodeCommand, decode:
 export function encodeCommand(command: LockCommand): Uint8Array {
   switch (command.kind) {
     case "acquire": {
-      const { claim, wants, wait, delayMs, sessionTtlMs, value, deadline } = command;
+      const { claim, wants, wait, delayMs, sessionTtlMs, value, deadline, requester } = command;
       const terms = [claim, encodeWants(wants), wait, delayMs, sessionTtlMs, value] as const;
+      if (deadline === undefined) return commandTuples.encode([1, ...terms]);
+      const leaseTerms = [...terms, [deadline.ttlMs, deadline.secret]] as const;
       return commandTuples.encode(
-        deadline === undefined ? [1, ...terms] : [8, ...terms, [deadline.ttlMs, deadline.secret]],
+        requester === undefined ? [8, ...leaseTerms] : [12, ...leaseTerms, encodeRequester(requester)],
       );
     }
+    case "withdraw":
+      return commandTuples.encode([
+        13,
+        command.secret,
+        command.locks,
+        command.value,
+        encodeRequester(command.requester),
+      ]);
     case "collect":
       return commandTuples.encode([9, command.claim]);
     case "extend":
@@ -370,10 +409,19 @@ function decodeCommand(bytes: Uint8Array): LockCommand {
       return { kind: "proclaim", claim: tuple[1], token: tuple[2], value: tuple[3] };
     case 7:
       return { kind: "dequeue", claims: tuple[1] };
-    case 8: {
+    case 8:
+    case 12: {
       const [, claim, wants, wait, delayMs, sessionTtlMs, value, [ttlMs, secret]] = tuple;
-      const deadline = { ttlMs, secret };
-      return { kind: "acquire", claim, wants: decodeWants(wants), wait, delayMs, sessionTtlMs, value, deadline };
+      const terms = {
+        claim,
+        wants: decodeWants(wants),
+        wait,
+        delayMs,
+        sessionTtlMs,
+        value,
+        deadline: { ttlMs, secret },
+      };
+      return { kind: "acquire", ...terms, ...(tuple[0] === 12 && { requester: decodeRequester(tuple[8]) }) };
     }
     case 9:
       return { kind: "collect", claim: tuple[1] };
@@ -381,6 +429,10 @@ function decodeCommand(bytes: Uint8Array): LockCommand {
       return { kind: "extend", lease: decodeLeaseKey(tuple[1]), ttlMs: tuple[2] };
     case 11:
       return { kind: "release-lease", lease: decodeLeaseKey(tuple[1]) };
+    case 13: {
+      const [, secret, locks, value, requester] = tuple;
+      return { kind: "withdraw", secret, locks, value, requester: decodeRequester(requester) };
+    }
   }
 }
 

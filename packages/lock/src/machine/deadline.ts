@@ -17,17 +17,24 @@ import type { At } from "@quorate/machine";
 import { type LockRequest, isLease, LEASE_REQUEST_NUMBER } from "./lock-request.ts";
 import type { LockRequestTable } from "./request-table.ts";
 import type { LeaseKey, LockResult } from "./command.ts";
+import { withRecipient } from "./copies.ts";
 import { getRequestStatus } from "./status.ts";
 
-const ENDED: LockResult = { kind: "lease", state: "ended", sequence: 0, token: 0, remainingMs: 0 };
+export const ENDED: LockResult = { kind: "lease", state: "ended", sequence: 0, token: 0, remainingMs: 0 };
 
-/** Starts the deadline of a held lock request, if it has one. Returns the lease, or else the status of the request. */
-export function collect(table: LockRequestTable, request: LockRequest, at: At): LockResult {
-  const { deadline, sequence, session, id } = request;
+/**
+ * Starts the deadline of a held lock request, if it has one. Returns the lease, or else the status of the request.
+ *
+ * @param id - the number by which the sender's session knows the lock request.
+ */
+export function collect(table: LockRequestTable, request: LockRequest, id: number, at: At): LockResult {
+  const { deadline, sequence } = request;
+  const { session } = at;
   if (deadline !== undefined && request.state === "held") {
     const owner =
       deadline.secret === "" ? {} : { session: sequence, id: LEASE_REQUEST_NUMBER, sessionTtlMs: deadline.ttlMs };
-    table.replace(extended(isLease(request) ? request : { ...request, ...owner }, deadline.ttlMs, at));
+    const owned = isLease(request) ? request : { ...request, ...owner };
+    table.replace(extended(withRecipient(owned, session, id), deadline.ttlMs, at));
   }
   const collected = table.getRequest(sequence);
   if (isLease(collected)) return leaseResult(collected, at);
@@ -44,9 +51,11 @@ export function extendLease(table: LockRequestTable, key: LeaseKey, ttlMs: numbe
 export function findByKey(table: LockRequestTable, { sequence, secret, locks }: LeaseKey): LockRequest | null {
   const request = table.findBySecret(secret);
   if (request === null || (sequence !== 0 && sequence !== request.sequence)) return null;
-  const isForLocks =
-    request.wants.length === locks.length && request.wants.every(({ lock }, index) => lock === locks[index]);
-  return isForLocks ? request : null;
+  return isForLocks(request, locks) ? request : null;
+}
+
+export function isForLocks({ wants }: LockRequest, locks: readonly string[]): boolean {
+  return wants.length === locks.length && wants.every(({ lock }, index) => lock === locks[index]);
 }
 
 function extended(request: LockRequest, ttlMs: number, at: At): LockRequest {
@@ -69,12 +78,15 @@ export function findLongestLeaseMs(table: LockRequestTable): number {
  * the locks stay closed. Lock requests that were to become leases stay with their old sessions.
  *
  * @param findEndMs - returns the latest deadline that a holder may rely on.
+ * @returns the leases as they were.
  */
-export function loseLeases(table: LockRequestTable, findEndMs: (lease: LockRequest) => number): void {
-  for (const request of table.listWithSecret()) {
+export function loseLeases(table: LockRequestTable, findEndMs: (lease: LockRequest) => number): readonly LockRequest[] {
+  const requests = table.listWithSecret();
+  for (const request of requests) {
     if (isLease(request)) table.replace({ ...request, state: "lost", endsAtMs: findEndMs(request) + request.delayMs });
-    else table.replace({ ...request, deadline: undefined });
+    else table.replace({ ...request, deadline: undefined, repetitions: undefined });
   }
+  return requests.filter(isLease);
 }
 
 function leaseResult({ state, sequence, token, endsAtMs }: LockRequest, at: At): LockResult {

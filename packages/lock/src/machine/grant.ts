@@ -1,6 +1,7 @@
 import type { At, MachineContext } from "@quorate/machine";
 
 import type { LockRequest, Want } from "./lock-request.ts";
+import { listWaitingCopies } from "./copies.ts";
 import type { LockRequestTable } from "./request-table.ts";
 
 /**
@@ -42,7 +43,7 @@ export function grantWaiting(table: LockRequestTable, locks: readonly string[], 
   const locksToCheck = [...locks];
   for (let name = locksToCheck.pop(); name !== undefined; name = locksToCheck.pop()) {
     for (let request = findFirstWaiting(table, name); request !== null; request = findFirstWaiting(table, name)) {
-      if (!context.sessionLives(request.session)) {
+      if (!hasLivingCopy(request, context)) {
         table.remove(request);
         table.counter?.countWait(request, "abandoned", at);
       } else if (isFirstAndFits(table, request) && !isPaused(context, request.wants, at)) {
@@ -55,6 +56,11 @@ export function grantWaiting(table: LockRequestTable, locks: readonly string[], 
       for (const want of request.wants) if (want.lock !== name) locksToCheck.push(want.lock);
     }
   }
+}
+
+function hasLivingCopy(request: LockRequest, context: MachineContext): boolean {
+  if (context.sessionLives(request.session)) return true;
+  return listWaitingCopies(request).some(({ session }) => context.sessionLives(session));
 }
 
 function findFirstWaiting(table: LockRequestTable, name: string): LockRequest | null {

@@ -1,12 +1,34 @@
-import { checkBytes, checkInt, checkKinds, checkOneOf, checkTuple, QuorateError, tupleCodec } from "@quorate/base";
+import {
+  checkBoolean,
+  checkBytes,
+  checkInt,
+  checkKinds,
+  checkList,
+  checkOneOf,
+  checkTuple,
+  QuorateError,
+  tupleCodec,
+} from "@quorate/base";
 import { type Image, recordImage, recordRestore, type Restore } from "@quorate/machine";
 
-import type { LockRequest, ClaimState } from "./lock-request.ts";
-import { checkCount, checkDeadline, checkId, checkLogTime, decodeWants, encodeWants } from "./command.ts";
-import { VALUE_BYTES_MAX } from "./limits.ts";
+import type { LockRequest, ClaimState, Repetitions } from "./lock-request.ts";
+import {
+  checkCount,
+  checkDeadline,
+  checkId,
+  checkLogTime,
+  checkRequester,
+  decodeRequester,
+  decodeWants,
+  encodeRequester,
+  encodeWants,
+} from "./command.ts";
+import { ENDED_PAGE_LENGTH_MAX, type EndedPage } from "./ended-requests.ts";
+import { COPIES_MAX, VALUE_BYTES_MAX } from "./limits.ts";
 import { type AuditEntry, decodeAudit, encodeAudit, checkAudit } from "./query.ts";
 
 const STATES: readonly ClaimState[] = ["queued", "held", "revoked", "lost"];
+const SECRET_BYTES = 16;
 
 /**
  * An image contains the state of the lock machine as records. The first record has the number of
@@ -15,6 +37,8 @@ const STATES: readonly ClaimState[] = ["queued", "held", "revoked", "lost"];
  *
  * From version 4 on, the deadline of a request follows its record. If there are leases, the last record has the revision of the
  * image.
+ *
+ * From version 5 on, the copies of a request follow its deadline, and the pages of ended requests follow the first record.
  */
 const recordCodec = tupleCodec(
   checkKinds({
@@ -38,6 +62,13 @@ const recordCodec = tupleCodec(
     3: checkTuple(checkOneOf(3), checkAudit),
     4: checkTuple(checkOneOf(4), checkDeadline),
     5: checkTuple(checkOneOf(5), checkCount),
+    6: checkTuple(
+      checkOneOf(6),
+      checkRequester,
+      checkList(checkTuple(checkId, checkId, checkBoolean), COPIES_MAX),
+      checkBoolean,
+    ),
+    7: checkTuple(checkOneOf(7), checkLogTime, checkBytes(ENDED_PAGE_LENGTH_MAX * SECRET_BYTES)),
   }),
 );
 
@@ -47,12 +78,14 @@ export interface LockMachineState {
   readonly requests: readonly LockRequest[];
   /** Oldest first. */
   readonly audit: readonly AuditEntry[];
+  /** Oldest first. */
+  readonly ended: readonly EndedPage[];
   /** The revision of the log when the image was made; absent if there are no leases. */
   readonly revision?: number | undefined;
 }
 
 /**
- * Creates an image of the state. The two lists are read later, so the caller must pass copies that
+ * Creates an image of the state. The lists are read later, so the caller must pass copies that
  * it does not change. The lock requests and audit entries in them need not be copied, because they are
  * immutable.
  */
@@ -60,18 +93,39 @@ export function lockImage(state: LockMachineState): Image {
   return recordImage(encodeRecords(state));
 }
 
-function* encodeRecords({ requests, audit, revision }: LockMachineState): Generator<Uint8Array> {
+function* encodeRecords({ requests, audit, ended, revision }: LockMachineState): Generator<Uint8Array> {
   yield recordCodec.encode([1, requests.length, audit.length]);
+  for (const { endedAtMs, secrets } of ended)
+    yield recordCodec.encode([7, endedAtMs, Uint8Array.fromHex(secrets.join(""))]);
   for (const request of requests) {
     yield recordCodec.encode(encodeRequest(request));
     if (request.deadline !== undefined)
       yield recordCodec.encode([4, [request.deadline.ttlMs, request.deadline.secret]]);
+    if (request.repetitions !== undefined) yield recordCodec.encode(encodeRepetitions(request.repetitions));
   }
   for (const entry of audit) yield recordCodec.encode([3, encodeAudit(entry)]);
   if (revision !== undefined) yield recordCodec.encode([5, revision]);
 }
 
-type RequestTuple = Extract<ReturnType<typeof recordCodec.decode>, { 0: 2 }>;
+type RecordTuple<Kind> = Extract<ReturnType<typeof recordCodec.decode>, { 0: Kind }>;
+type RequestTuple = RecordTuple<2>;
+
+function encodeRepetitions({ requester, copies, hasUnlistedRecipient }: Repetitions): RecordTuple<6> {
+  const copyTuples = copies.map(({ session, id, isRecipient }) => [session, id, isRecipient] as const);
+  return [6, encodeRequester(requester), copyTuples, hasUnlistedRecipient];
+}
+
+function decodeRepetitions([, requester, copyTuples, hasUnlistedRecipient]: RecordTuple<6>): Repetitions {
+  const copies = copyTuples.map(([session, id, isRecipient]) => ({ session, id, isRecipient }));
+  return { requester: decodeRequester(requester), copies, hasUnlistedRecipient };
+}
+
+function decodeEndedPage([, endedAtMs, bytes]: RecordTuple<7>): EndedPage {
+  const secrets = Array.from({ length: bytes.length / SECRET_BYTES }, (_, index) =>
+    bytes.subarray(index * SECRET_BYTES, (index + 1) * SECRET_BYTES).toHex(),
+  );
+  return { endedAtMs, secrets };
+}
 
 function encodeRequest(request: LockRequest): RequestTuple {
   return [
@@ -135,6 +189,7 @@ export function lockRestore<M>(make: (state: LockMachineState) => M): Restore<M>
   let counts: readonly [requests: number, audit: number] | null = null;
   const requests: LockRequest[] = [];
   const audit: AuditEntry[] = [];
+  const ended: EndedPage[] = [];
   let revision: number | undefined;
   return recordRestore(
     (bytes) => {
@@ -144,7 +199,9 @@ export function lockRestore<M>(make: (state: LockMachineState) => M): Restore<M>
       else if (tuple[0] === 3) audit.push(decodeAudit(tuple[1]));
       else if (tuple[0] === 4)
         requests.push({ ...requests.pop()!, deadline: { ttlMs: tuple[1][0], secret: tuple[1][1] } });
-      else revision = tuple[1];
+      else if (tuple[0] === 5) revision = tuple[1];
+      else if (tuple[0] === 6) requests.push({ ...requests.pop()!, repetitions: decodeRepetitions(tuple) });
+      else ended.push(decodeEndedPage(tuple));
     },
     () => {
       if (counts === null || counts[0] !== requests.length || counts[1] !== audit.length) {
@@ -154,7 +211,7 @@ export function lockRestore<M>(make: (state: LockMachineState) => M): Restore<M>
           { outcome: "not-applied" },
         );
       }
-      return make({ requests, audit, revision });
+      return make({ requests, audit, ended, revision });
     },
   );
 }

@@ -30,6 +30,14 @@ export const LEASE_TTL_MS_MIN = 100;
 export const LEASE_TTL_MS_MAX = 86_400_000;
 /** Maximum number of names in all leases, including those that wait. No session bounds them, and sessions must still get locks. */
 export const LEASES_MAX = 50_000;
+/** Maximum number of copies of one request that wait, or have got its lease. */
+export const COPIES_MAX = 16;
+/** The log refuses the copies of an ended request for this long, in milliseconds of log time. */
+export const ENDED_REQUESTS_MS = 3_600_000;
+/** The log forgets an ended request earlier once so many later ones have ended. Together they take about 15 MB. */
+export const ENDED_REQUESTS_MAX = 200_000;
+/** A requester has only this many characters of its token's name. */
+export const TOKEN_NAME_LENGTH_MAX = 256;
 /** Maximum size of the value that a lock request publishes, in bytes. */
 export const VALUE_BYTES_MAX = 4096;
 /** The description of a lock includes only this many bytes of each lock request's value. */

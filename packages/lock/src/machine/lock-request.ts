@@ -68,6 +68,33 @@ export interface LockRequest {
   readonly endsAtMs: number;
   /** Absent unless the lock request ends by itself. */
   readonly deadline?: Deadline | undefined;
+  /** Absent unless an `acquire` with a requester has created or joined the lock request. */
+  readonly repetitions?: Repetitions | undefined;
+}
+
+/** Tells apart the callers that use one `requestId` (lock rule 13). */
+export interface Requester {
+  /** The name of the caller's access token, which the node fills in. Empty if it has none. */
+  readonly tokenName: string;
+  /** Whether the caller has chosen the `value`. A default one differs between the processes that repeat a request. */
+  readonly hasOwner: boolean;
+}
+
+/** One `acquire` of a request that its caller may repeat. */
+export interface Copy {
+  readonly session: number;
+  readonly id: number;
+  /** Whether the log has told this copy of the lease. */
+  readonly isRecipient: boolean;
+}
+
+/** See `copies.ts`. */
+export interface Repetitions {
+  readonly requester: Requester;
+  /** Oldest first. */
+  readonly copies: readonly Copy[];
+  /** Whether a copy that `copies` lacks may have got the lease. */
+  readonly hasUnlistedRecipient: boolean;
 }
 
 /** The terms of a lock request that ends by itself (lock rule 7). */

@@ -22,11 +22,13 @@ import {
   type LockResult,
   resultCodec,
 } from "./command.ts";
+import { asRepeatable, isMadeBy, withCopy, withoutCopies } from "./copies.ts";
 import { LockCounter, type LockCounts } from "./counts.ts";
-import { collect, extendLease, findByKey, findLongestLeaseMs, loseLeases } from "./deadline.ts";
+import { collect, ENDED, extendLease, findByKey, findLongestLeaseMs, isForLocks, loseLeases } from "./deadline.ts";
 import { asLost, asRevoked } from "./delay.ts";
 import { describeLock, listLocks } from "./describe.ts";
 import { findLeader } from "./election.ts";
+import { EndedRequests } from "./ended-requests.ts";
 import { grantWaiting, isFree, isPaused } from "./grant.ts";
 import { lockImage, lockRestore, type LockMachineState } from "./image.ts";
 import { LOCK_LIMITS } from "./limits.ts";
@@ -63,10 +65,12 @@ export const LOCK_MACHINE = "lock";
  * - 2: `REQUESTS_MAX` limits the lock requests of all sessions.
  * - 3: The command `dequeue`.
  * - 4: Deadlines and leases.
+ * - 5: Requesters: the copies of a request wait side by side, and its end leaves a tombstone.
  */
-const LOCK_VERSION = 4;
+const LOCK_VERSION = 5;
 /** The first version in which `REQUESTS_MAX` applies. */
 const LIMITS_REQUESTS_SINCE = 2;
+const NO_LOCKS: LockMachineState = { requests: [], audit: [], ended: [] };
 
 /**
  * The lock service as a replicated state machine.
@@ -77,7 +81,8 @@ const LIMITS_REQUESTS_SINCE = 2;
  * 2. The fencing token of a grant is the revision of its step. So it is greater than the token of
  *    every earlier grant that conflicts with it.
  * 3. Every request that can be granted has been granted (`grantWaiting`).
- * 4. No request of an ended session is granted.
+ * 4. No request is granted whose sessions have all ended.
+ * 5. No lock request is created with the secret of a tombstone.
  */
 export const lockMachine: MachineDefinition<LockShape> = {
   name: LOCK_MACHINE,
@@ -93,7 +98,7 @@ export const lockMachine: MachineDefinition<LockShape> = {
     watch: watchCodec,
     event: eventCodec,
   },
-  create: (context) => new LockMachine(context, { requests: [], audit: [] }),
+  create: (context) => new LockMachine(context, NO_LOCKS),
   restore: (context, version) => restoreMachine(context, version),
   lockKeeper: (machine): LockKeeper => {
     if (!(machine instanceof LockMachine))
@@ -106,7 +111,7 @@ export const lockMachine: MachineDefinition<LockShape> = {
 export function countingLockMachine(counts: LockCounts): MachineDefinition<LockShape> {
   return {
     ...lockMachine,
-    create: (context) => new LockMachine(context, { requests: [], audit: [] }, counts),
+    create: (context) => new LockMachine(context, NO_LOCKS, counts),
     restore: (context, version) => restoreMachine(context, version, counts),
   };
 }
@@ -133,6 +138,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   readonly #context: MachineContext;
   readonly #table: LockRequestTable;
   readonly #audit: AuditEntry[];
+  readonly #ended: EndedRequests;
   readonly #watches: Watches;
   readonly #imageRevision: number | undefined;
 
@@ -143,6 +149,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     for (const request of state.requests) this.#table.add(request);
     if (counts !== undefined) this.#table.counter = new LockCounter(counts);
     this.#audit = [...state.audit];
+    this.#ended = new EndedRequests(state.ended);
     this.#imageRevision = state.revision;
   }
 
@@ -161,24 +168,30 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
         return this.#acquire(command, at);
       case "collect": {
         const request = this.#table.find(at.session, command.claim);
-        return request === null ? this.#requestResult(at.session, command.claim) : collect(this.#table, request, at);
+        return request === null
+          ? this.#requestResult(at.session, command.claim)
+          : collect(this.#table, request, command.claim, at);
       }
       case "extend":
         return extendLease(this.#table, command.lease, command.ttlMs, at);
       case "release-lease": {
         const request = findByKey(this.#table, command.lease);
-        if (request !== null) this.#releaseRequest(request, at);
-        return { kind: "released", released: request !== null };
-      }
-      case "cancel": {
-        const request = this.#table.find(at.session, command.claim);
-        if (request === null) return { kind: "cancelled", was: "none" };
+        if (request === null) return { kind: "released", released: false };
+        this.#noteEnd(request, at.logTimeMs);
         this.#releaseRequest(request, at);
+        return { kind: "released", released: true };
+      }
+      case "withdraw":
+        return this.#withdraw(command, at);
+      case "cancel": {
+        const request = this.#table.findByCopy(at.session, command.claim);
+        if (request === null) return { kind: "cancelled", was: "none" };
+        if (!this.#outlivesCopy(request, command.claim, at)) this.#releaseRequest(request, at);
         return { kind: "cancelled", was: request.state === "queued" ? "queued" : "held" };
       }
       case "release": {
         const request = this.#findHeldRequest(at.session, command.claim, command.token);
-        if (request !== null) this.#releaseRequest(request, at);
+        if (request !== null && !this.#outlivesCopy(request, command.claim, at)) this.#releaseRequest(request, at);
         return { kind: "released", released: request !== null };
       }
       case "confirm":
@@ -205,6 +218,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     for (const sequence of this.#table.endTimes.findEnded(at.logTimeMs)) {
       const request = this.#table.getRequest(sequence);
       if (request.state === "held") this.#table.counter?.countLoss(request, "expired", at);
+      if (isHeld(request)) this.#noteEnd(request, at.logTimeMs);
       if (request.state === "lost") this.#removeRequest(request, changedLocks);
       else this.#loseRequest(request, at, changedLocks);
     }
@@ -214,6 +228,11 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   sessionEnded(session: number, at: At): void {
     const changedLocks: string[] = [];
     for (const request of this.#table.listRequests(session)) {
+      const rest = withoutCopies(request, (copy) => copy.session === session && !copy.isRecipient);
+      if (rest !== null) {
+        this.#table.replace(rest);
+        continue;
+      }
       this.#countSessionEnd(request, at);
       // If several sessions end in one step, this method is called for each of them. If
       // `sessionLives` still returned true for this session during an earlier call, that call may
@@ -227,7 +246,8 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
 
   /** The lost entries may also have extended a lease. */
   entriesLost(at: At): void {
-    loseLeases(this.#table, ({ sessionTtlMs }) => at.logTimeMs + sessionTtlMs);
+    const leases = loseLeases(this.#table, ({ sessionTtlMs }) => at.logTimeMs + sessionTtlMs);
+    for (const lease of leases) this.#noteEnd(lease, at.logTimeMs);
   }
 
   findLongestLeaseMs(): number {
@@ -235,8 +255,11 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   }
 
   noteRestored(revision: number): void {
-    if (this.#imageRevision !== undefined && this.#imageRevision !== revision)
-      loseLeases(this.#table, ({ endsAtMs }) => endsAtMs);
+    const isRestored = this.#imageRevision !== undefined && this.#imageRevision !== revision;
+    if (!isRestored) return;
+    const leases = loseLeases(this.#table, ({ endsAtMs }) => endsAtMs);
+    // No step gives the log time here. An earlier one forgets no tombstone too soon.
+    for (const lease of leases) this.#noteEnd(lease, lease.grantedAtMs);
   }
 
   query(query: LockQuery): LockAnswer {
@@ -263,7 +286,8 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
 
   image(): Image {
     const revision = this.#table.leasedNameCount > 0 ? this.#context.position?.revision : undefined;
-    return lockImage({ requests: [...this.#table.requests.values()], audit: [...this.#audit], revision });
+    const requests = [...this.#table.requests.values()];
+    return lockImage({ requests, audit: [...this.#audit], ended: this.#ended.listPages(), revision });
   }
 
   /**
@@ -276,13 +300,14 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
 
   #acquire(command: Acquire, at: At): LockResult {
     const table = this.#table;
-    const { claim: id, wants, wait, delayMs, sessionTtlMs, value, deadline } = command;
-    const existing = table.find(at.session, id);
-    if (existing !== null && hasTermsOf(existing, command)) return collect(table, existing, at);
+    const { claim: id, wants, wait, delayMs, sessionTtlMs, value, deadline, requester } = command;
+    const existing = table.findByCopy(at.session, id);
+    if (existing !== null && hasTermsOf(existing, command)) return collect(table, existing, id, at);
     if (existing !== null || (id === LEASE_REQUEST_NUMBER && at.version >= DEADLINES_SINCE))
       return { kind: "refused", reason: "claim-in-use" };
     const first = deadline === undefined ? null : table.findBySecret(deadline.secret);
     if (first !== null) return this.#repeat(first, command, at);
+    if (deadline !== undefined && this.#ended.has(deadline.secret)) return ENDED;
     const reason = this.#findSessionRefusal(at) ?? this.#findRefusal(command, at);
     if (reason !== null) return { kind: "refused", reason };
 
@@ -299,7 +324,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     ) {
       return { kind: "refused", reason: "waiters-max" };
     }
-    table.add({
+    const request: LockRequest = {
       sequence: at.revision,
       session: at.session,
       id,
@@ -314,25 +339,49 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       grantedAtMs: isGrantable ? at.logTimeMs : 0,
       endsAtMs: 0,
       deadline,
-    });
-    return collect(table, table.getRequest(at.revision), at);
+    };
+    table.add(requester === undefined ? request : asRepeatable(request, requester));
+    return collect(table, table.getRequest(at.revision), id, at);
   }
 
-  /**
-   * A repeated `acquire` for a lease gets the lock request of the first one, with its place in the queue (lock rule
-   * 10).
-   */
+  /** A repeated `acquire` for a lease shares the lock request of the first one, and its place in the queue (lock rule 10). */
   #repeat(first: LockRequest, command: Acquire, at: At): LockResult {
     const table = this.#table;
-    if (!hasTermsOf(first, command) || first.delayMs !== command.delayMs)
+    const { claim: id, requester } = command;
+    const isSameCaller = requester === undefined || isMadeBy(first, requester, command.value);
+    if (!hasTermsOf(first, command) || first.delayMs !== command.delayMs || !isSameCaller)
       return { kind: "refused", reason: "secret-in-use" };
-    if (!isLease(first)) {
-      if (first.state === "queued" && !command.wait) return { kind: "busy", delayedUntilMs: 0 };
+    if (first.state === "queued" && !command.wait) return { kind: "busy", delayedUntilMs: 0 };
+    const request = requester === undefined ? first : asRepeatable(first, requester);
+    const isListed = request.repetitions !== undefined;
+    if (isListed || !isLease(request)) {
       const reason = this.#findSessionRefusal(at);
       if (reason !== null) return { kind: "refused", reason };
-      table.replace({ ...first, session: at.session, id: command.claim, sessionTtlMs: command.sessionTtlMs });
+      const takenOver = { ...request, session: at.session, id, sessionTtlMs: command.sessionTtlMs };
+      table.replace(isListed ? withCopy(request, at.session, id) : takenOver);
     }
-    return collect(table, table.getRequest(first.sequence), at);
+    return collect(table, table.getRequest(first.sequence), id, at);
+  }
+
+  #withdraw({ secret, locks, value, requester }: Extract<LockCommand, { kind: "withdraw" }>, at: At): LockResult {
+    const request = this.#table.findBySecret(secret);
+    if (request !== null && !(isForLocks(request, locks) && isMadeBy(request, requester, value)))
+      return { kind: "refused", reason: "secret-in-use" };
+    this.#ended.add(secret, at.logTimeMs);
+    if (request !== null) this.#releaseRequest(request, at);
+    return { kind: "released", released: request !== null };
+  }
+
+  /** Leaves a tombstone, if further copies of this request may come. */
+  #noteEnd({ deadline, repetitions }: LockRequest, logTimeMs: number): void {
+    if (repetitions !== undefined) this.#ended.add(deadline!.secret, logTimeMs);
+  }
+
+  /** Removes the sender's copy, and returns true, if other copies keep the lock request alive. */
+  #outlivesCopy(request: LockRequest, id: number, { session }: At): boolean {
+    const rest = withoutCopies(request, (copy) => copy.session === session && copy.id === id);
+    if (rest !== null) this.#table.replace(rest);
+    return rest !== null;
   }
 
   #confirm(ids: readonly number[], { session }: At): LockResult {
@@ -346,7 +395,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     const changedLocks: string[] = [];
     for (const id of ids) {
       const request = this.#table.find(at.session, id);
-      if (request?.state !== "queued") continue;
+      if (request?.state !== "queued" || this.#outlivesCopy(request, id, at)) continue;
       this.#table.counter?.countWait(request, "abandoned", at);
       this.#removeRequest(request, changedLocks);
     }
@@ -383,6 +432,7 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
       if (request.state === "lost" ? !now || token !== 0 : token !== 0 && request.token !== token) continue;
       if (requests.length === LOCK_LIMITS.forced.value) break;
       if (request.state === "held") this.#table.counter?.countLoss(request, "forced", at);
+      if (isHeld(request)) this.#noteEnd(request, at.logTimeMs);
       const revoked = request.state === "held" ? asRevoked(request, at.logTimeMs) : request;
       if (now) this.#removeRequest(request, changedLocks);
       else if (revoked !== request) this.#table.replace(revoked);

@@ -1,4 +1,5 @@
-import { type LockRequest, isLease, type Want } from "./lock-request.ts";
+import type { LockRequest, Want } from "./lock-request.ts";
+import { listWaitingCopies } from "./copies.ts";
 import type { LockCounter } from "./counts.ts";
 import { RequestEndTimes } from "./delay.ts";
 import { LockQueue } from "./lock-queue.ts";
@@ -22,10 +23,12 @@ export class LockRequestTable {
   /** Null unless a node reports metrics of these lock requests. */
   counter: LockCounter | null = null;
   /**
-   * The sequence number of each lock request, by session and `id`. Leases and lost requests are left out, because
-   * no session owns them.
+   * The sequence number of each lock request, by the session and `id` of each copy that a session owns. Lost requests
+   * are left out.
    */
   readonly #bySession = new Map<number, Map<number, number>>();
+  /** The sequence number of each lease that is not lost, by the session and `id` of each of its recipients. */
+  readonly #byRecipient = new Map<string, number>();
   /** The sequence number of each lock request that is or will be a lease, unless it is lost. */
   readonly #bySecret = new Map<string, number>();
   readonly #onChanged: (request: LockRequest) => void;
@@ -38,6 +41,12 @@ export class LockRequestTable {
   find(session: number, id: number): LockRequest | null {
     const sequence = this.#bySession.get(session)?.get(id);
     return sequence === undefined ? null : this.getRequest(sequence);
+  }
+
+  /** Like `find`, but also returns a lease that this copy has got. */
+  findByCopy(session: number, id: number): LockRequest | null {
+    const sequence = this.#byRecipient.size === 0 ? undefined : this.#byRecipient.get(copyKey(session, id));
+    return sequence === undefined ? this.find(session, id) : this.getRequest(sequence);
   }
 
   findBySecret(secret: string): LockRequest | null {
@@ -55,7 +64,7 @@ export class LockRequestTable {
   listRequests(session: number): readonly LockRequest[] {
     // A lock request that the session has taken over is indexed after later ones, but not on a replica that has restored an
     // image.
-    const sequences = [...(this.#bySession.get(session)?.values() ?? [])].sort((a, b) => a - b);
+    const sequences = [...new Set(this.#bySession.get(session)?.values())].sort((a, b) => a - b);
     return sequences.map((sequence) => this.getRequest(sequence));
   }
 
@@ -96,7 +105,7 @@ export class LockRequestTable {
     if (request.state === "lost") {
       for (const want of request.wants) this.locks.get(want.lock)!.loseHolder(request, want);
       this.#forgetOwner(request);
-    } else if (request.session !== before.session || request.id !== before.id || request.deadline !== before.deadline) {
+    } else if (!hasSameOwners(request, before)) {
       this.#forgetOwner(before);
       this.#noteOwner(request);
       this.#onChanged(before);
@@ -132,10 +141,10 @@ export class LockRequestTable {
       this.#bySecret.set(request.deadline.secret, request.sequence);
       this.leasedNameCount += request.wants.length;
     }
-    if (isLease(request)) return;
-    const ids = this.#bySession.get(request.session);
-    if (ids === undefined) this.#bySession.set(request.session, new Map([[request.id, request.sequence]]));
-    else ids.set(request.id, request.sequence);
+    for (const { session, id } of listWaitingCopies(request))
+      this.#bySession.getOrInsertComputed(session, createIdMap).set(id, request.sequence);
+    for (const { session, id, isRecipient } of request.repetitions?.copies ?? [])
+      if (isRecipient) this.#byRecipient.set(copyKey(session, id), request.sequence);
   }
 
   #forgetOwner(request: LockRequest): void {
@@ -143,8 +152,25 @@ export class LockRequestTable {
       this.#bySecret.delete(request.deadline.secret);
       this.leasedNameCount -= request.wants.length;
     }
-    const ids = this.#bySession.get(request.session);
-    ids?.delete(request.id);
-    if (ids?.size === 0) this.#bySession.delete(request.session);
+    for (const { session, id } of listWaitingCopies(request)) {
+      const ids = this.#bySession.get(session);
+      ids?.delete(id);
+      if (ids?.size === 0) this.#bySession.delete(session);
+    }
+    for (const { session, id, isRecipient } of request.repetitions?.copies ?? [])
+      if (isRecipient) this.#byRecipient.delete(copyKey(session, id));
   }
+}
+
+function createIdMap(): Map<number, number> {
+  return new Map();
+}
+
+function copyKey(session: number, id: number): string {
+  return `${session} ${id}`;
+}
+
+function hasSameOwners(one: LockRequest, other: LockRequest): boolean {
+  const hasSameCopies = one.session === other.session && one.id === other.id && one.repetitions === other.repetitions;
+  return hasSameCopies && one.deadline === other.deadline;
 }

@@ -2,6 +2,7 @@ import type { Watcher } from "@quorate/machine";
 
 import type { LockRequest } from "./lock-request.ts";
 import type { LockRequestTable } from "./request-table.ts";
+import { listWaitingCopies } from "./copies.ts";
 import { findLeader } from "./election.ts";
 import type { LockEvent, LockWatch } from "./query.ts";
 import { getRequestStatus } from "./status.ts";
@@ -22,12 +23,12 @@ export class Watches {
 
   wakeWatchersOf(request: LockRequest): void {
     if (this.#wakeCallbacks.size === 0) return;
-    this.#wake(requestKey(request.session, request.id));
+    this.#wakeCopies(request);
     const table = this.#getTable();
     for (const { lock } of request.wants) {
       this.#wake(leaderKey(lock));
       const first = table.requests.get(table.locks.get(lock)?.firstWaiting() ?? 0);
-      if (first !== undefined) this.#wake(requestKey(first.session, first.id));
+      if (first !== undefined) this.#wakeCopies(first);
     }
   }
 
@@ -58,6 +59,10 @@ export class Watches {
     return watch.kind === "claim"
       ? { kind: "claim", status: getRequestStatus(this.#getTable(), watch.session, watch.claim) }
       : { kind: "leader", leader: findLeader(this.#getTable(), watch.lock) };
+  }
+
+  #wakeCopies(request: LockRequest): void {
+    for (const { session, id } of listWaitingCopies(request)) this.#wake(requestKey(session, id));
   }
 
   #wake(key: string): void {

@@ -16,6 +16,8 @@ const LOCK_ACQUIRE_WITH_DEADLINE = 8;
 const LOCK_COLLECT = 9;
 const LOCK_EXTEND = 10;
 const LOCK_RELEASE_LEASE = 11;
+const LOCK_ACQUIRE_WITH_REQUESTER = 12;
+const LOCK_WITHDRAW = 13;
 const KV_ETCD = 23;
 const ETCD_RENEW = 3;
 
@@ -41,6 +43,8 @@ export function isUrgent(address: string, command: Uint8Array): boolean {
 export function findWorkPhase(address: string, command: Uint8Array): "begins" | "ends" | undefined {
   if (address !== "lock" && !address.startsWith("lock@")) return undefined;
   const kind = command[1];
-  if (kind === LOCK_ACQUIRE || kind === LOCK_ACQUIRE_WITH_DEADLINE) return "begins";
-  return kind === LOCK_RELEASE || kind === LOCK_CANCEL || kind === LOCK_RELEASE_LEASE ? "ends" : undefined;
+  if (kind === LOCK_ACQUIRE || kind === LOCK_ACQUIRE_WITH_DEADLINE || kind === LOCK_ACQUIRE_WITH_REQUESTER)
+    return "begins";
+  const isEnd = kind === LOCK_RELEASE || kind === LOCK_CANCEL || kind === LOCK_RELEASE_LEASE || kind === LOCK_WITHDRAW;
+  return isEnd ? "ends" : undefined;
 }

@@ -106,6 +106,8 @@ function describeLock(command: LockCommand): string {
       return `extend the lease of ${shorten(command.lease.locks.join(", "))}`;
     case "release-lease":
       return `release the lease of ${shorten(command.lease.locks.join(", "))}`;
+    case "withdraw":
+      return `withdraw a request for ${shorten(command.locks.join(", "))}`;
     case "force":
       return `force the release of ${shorten(command.lock)}`;
     case "confirm":

@@ -16,7 +16,7 @@ import {
 import { ALL_RIGHTS, isDeployFrame, withoutDeploys } from "./deploy-rights.ts";
 import { framePermissions } from "./frame-permissions.ts";
 import { countedPrefixes, coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
-import { lockPermission } from "./lock-permissions.ts";
+import { lockPermission, nameRequester } from "./lock-permissions.ts";
 import { createPassSigner } from "./pass-signer.ts";
 import type { NameSet, Permission } from "./permission.ts";
 import { allowsRooms } from "./room-permissions.ts";
@@ -121,7 +121,7 @@ export class ClientAccess implements Access {
           ? { message, reason: "needs-admin" }
           : { message };
       },
-      narrow: (frame) => nameHolder(token.admin ? frame : narrowListing(frame, token), hash),
+      narrow: (frame) => nameRequester(nameHolder(token.admin ? frame : narrowListing(frame, token), hash), token.name),
       countSession: (group, number, ttlMs) => token.admin || quota.countSession(group, number, ttlMs, this.#nowMs()),
     };
   }

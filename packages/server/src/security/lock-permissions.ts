@@ -1,4 +1,13 @@
-import type { LockCommand, LockQuery, LockWatch } from "@quorate/lock";
+import type { ClientFrame } from "@quorate/client";
+import {
+  LOCK_MACHINE,
+  type LockCommand,
+  lockMachine,
+  type LockQuery,
+  type LockWatch,
+  REQUESTERS_SINCE,
+} from "@quorate/lock";
+import { machineNameOf, machineVersionOf } from "@quorate/machine";
 import { ADMIN, type Permission, NO_PERMISSIONS } from "./permission.ts";
 
 /** Returns the permissions that a command to the locks requires. */
@@ -9,6 +18,8 @@ export function lockCommandPermissions(command: LockCommand): readonly Permissio
     case "extend":
     case "release-lease":
       return command.lease.locks.map(lockPermission);
+    case "withdraw":
+      return command.locks.map(lockPermission);
     // These commands concern the client's own lock requests. The client
     // needed the permission for the lock when it made the lock request.
     case "cancel":
@@ -22,6 +33,22 @@ export function lockCommandPermissions(command: LockCommand): readonly Permissio
     case "force":
       return ADMIN;
   }
+}
+
+/** Ties a command with a `requestId` to the token of its connection (lock rule 13). Other frames stay as they are. */
+export function nameRequester(frame: ClientFrame, tokenName: string): ClientFrame {
+  if (frame.kind !== "call" || machineNameOf(frame.machine) !== LOCK_MACHINE) return frame;
+  if (machineVersionOf(frame.machine) < REQUESTERS_SINCE) return frame;
+  const codec = lockMachine.codecs.command;
+  let command: LockCommand;
+  try {
+    command = codec.decode(frame.command);
+  } catch {
+    // Only an admin gets this far. The log refuses the command, and says why.
+    return frame;
+  }
+  if (!("requester" in command) || command.requester === undefined) return frame;
+  return { ...frame, command: codec.encode({ ...command, requester: { ...command.requester, tokenName } }) };
 }
 
 /** Returns the permissions that a query to the locks requires. */

@@ -2,7 +2,7 @@
 import { type Code, hasCode, isOutage, type Outcome, QuorateError, type Reason, SETTLE_HINT } from "@quorate/base";
 
 const NEEDS_UPGRADE =
-  "The cluster has no leases yet, because its upgrade is not complete. See what it waits for with: quorate upgrade status";
+  "The cluster cannot serve this request yet, because its upgrade is not complete. See what it waits for with: quorate upgrade status";
 
 /** The body of a reply whose status is not 200. */
 export interface FailureBody {

@@ -1,6 +1,15 @@
 /** The operations that take, extend and end leases: their fields, and the calls of the Node client that serve them. */
 import { argument, QuorateError } from "@quorate/base";
-import { decodeLeaseId, type Lease, LEASE_RULES, type LeaseOptions, type LockClient } from "@quorate/lock";
+import {
+  decodeLeaseId,
+  type Lease,
+  LEASE_RULES,
+  type LeaseOptions,
+  type LockClient,
+  RELAY,
+  type Relay,
+  type Relayed,
+} from "@quorate/lock";
 import { isBusy } from "./failures.ts";
 import { ANSWER_MS, CALL_OPTIONS, type LockCall, type Operation, operation, REPEAT, WAIT_MS_MAX } from "./operation.ts";
 
@@ -14,8 +23,14 @@ interface AcquireFields extends Pick<LeaseOptions, "ttlMs" | "shared" | "permits
   readonly owner?: string;
 }
 
+interface WithdrawFields extends Pick<AcquireFields, "lock" | "owner"> {
+  readonly requestId: string;
+}
+
 const { flag, optional, text, wholeNumber } = argument;
 const { names, ttlMs, permits, delayMs, requestId } = LEASE_RULES;
+
+const ownerRule = optional(text(1, OWNER_LENGTH_MAX));
 
 const ACQUIRE_RULES = {
   lock: names,
@@ -24,7 +39,7 @@ const ACQUIRE_RULES = {
   shared: optional(flag),
   permits: optional(permits),
   delayMs: optional(delayMs),
-  owner: optional(text(1, OWNER_LENGTH_MAX)),
+  owner: ownerRule,
   requestId: optional(requestId),
 };
 
@@ -32,6 +47,7 @@ export const LEASE_OPERATIONS: ReadonlyMap<string, Operation> = new Map([
   ["/v1/lock/acquire", operation("POST", ACQUIRE_RULES, acquire)],
   ["/v1/lock/extend", operation("POST", { id: text(1), ttlMs: optional(ttlMs) }, extend)],
   ["/v1/lock/release", operation("POST", { id: text(1) }, release)],
+  ["/v1/lock/withdraw", operation("POST", { lock: names, requestId, owner: ownerRule }, withdraw)],
 ]);
 
 function acquire({ lock, waitMs = 0, owner, ...terms }: AcquireFields): LockCall {
@@ -40,18 +56,28 @@ function acquire({ lock, waitMs = 0, owner, ...terms }: AcquireFields): LockCall
     locks: typeof lock === "string" ? [lock] : lock,
     waits: waitMs > 0,
     repeatAdvice: isRepeatable ? "Repeat the request with the same requestId, best at another node." : REPEAT,
-    async run(quorate, { defaultOwner, signal }) {
-      const options = { ...terms, value: Buffer.from(owner ?? defaultOwner), ...(signal && { signal }) };
+    async run(quorate, { defaultOwner, tokenName, signal }) {
+      let decline: (() => Promise<void>) | undefined;
+      const relay: Relay = {
+        tokenName,
+        defaultValue: Buffer.from(defaultOwner),
+        onLease: (given) => (decline = given),
+      };
+      const options = { ...terms, ...valueOf(owner), ...(signal && { signal }), [RELAY]: relay };
       const lease = await takeLease(quorate.lock, lock, options, waitMs);
-      return { body: leaseBody(lease), decline: isRepeatable ? undefined : () => quorate.lock.release(lease.id) };
+      return { body: leaseBody(lease), decline };
     },
   };
+}
+
+function valueOf(owner: string | undefined): Pick<LeaseOptions, "value"> {
+  return owner === undefined ? {} : { value: Buffer.from(owner) };
 }
 
 async function takeLease(
   locks: LockClient,
   lock: AcquireFields["lock"],
-  options: LeaseOptions,
+  options: Relayed<LeaseOptions>,
   waitMs: number,
 ): Promise<Lease> {
   if (waitMs >= SHORT_WAIT_MS) return locks.lease(lock, { ...options, timeoutMs: waitMs });
@@ -84,6 +110,18 @@ function release({ id }: { readonly id: string }): LockCall {
     waits: false,
     repeatAdvice: `${REPEAT} Or let the lease expire.`,
     run: async ({ lock }) => ({ body: { released: await lock.release(id, CALL_OPTIONS) } }),
+  };
+}
+
+function withdraw({ lock, owner, ...terms }: WithdrawFields): LockCall {
+  return {
+    locks: typeof lock === "string" ? [lock] : lock,
+    waits: false,
+    repeatAdvice: REPEAT,
+    async run(quorate, { tokenName }) {
+      const options = { ...terms, ...valueOf(owner), ...CALL_OPTIONS, [RELAY]: { tokenName } };
+      return { body: { withdrawn: await quorate.lock.withdraw(lock, options) } };
+    },
   };
 }
 
