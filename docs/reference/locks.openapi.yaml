@@ -78,9 +78,19 @@ paths:
   /v1/lock/describe:
     get:
       operationId: describe
-      summary: Lists the holders and waiters of a lock.
+      summary: Lists the holders and waiters of a lock. With knownToken and waitMs, it first waits for another holder.
       parameters:
         - { name: lock, in: query, required: true, schema: { $ref: "#/components/schemas/Name" } }
+        - name: knownToken
+          in: query
+          description: The last holderToken that the caller saw. Only together with waitMs.
+          schema: { type: integer, format: int64, minimum: 0 }
+        - name: waitMs
+          in: query
+          description: >-
+            The reply comes as soon as holderToken differs from knownToken, and otherwise after this time. Only together
+            with knownToken.
+          schema: { type: integer, minimum: 0, maximum: 300000 }
       responses:
         "200":
           description: The lock. A free one has no holders.
@@ -266,9 +276,14 @@ components:
     Description:
       type: object
       description: In an idle cluster, the times are those of up to 2 s ago.
-      required: [lock, permitsMax, holders, holderCount, waiters, waiterCount]
+      required: [lock, holderToken, permitsMax, holders, holderCount, waiters, waiterCount]
       properties:
         lock: { $ref: "#/components/schemas/Name" }
+        holderToken:
+          type: integer
+          format: int64
+          minimum: 0
+          description: The fencing token of the oldest holder that is not lost; 0 if there is none.
         permitsMax: { type: integer, minimum: 0, description: The size of the semaphore; 0 for other locks. }
         holders: { type: array, items: { $ref: "#/components/schemas/Holder" }, description: The oldest 16. }
         holderCount: { type: integer, minimum: 0 }

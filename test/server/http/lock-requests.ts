@@ -19,7 +19,11 @@ interface DocumentedResponse {
 interface DocumentedOperation {
   readonly operationId: OperationName;
   readonly requestBody?: Pick<DocumentedResponse, "content">;
-  readonly parameters?: readonly { readonly name: string; readonly schema: { readonly $ref?: string } }[];
+  readonly parameters?: readonly {
+    readonly name: string;
+    readonly required?: boolean;
+    readonly schema: { readonly $ref?: string };
+  }[];
   readonly responses: Readonly<Record<string, DocumentedResponse>>;
 }
 
@@ -72,10 +76,8 @@ export function isDocumented(name: OperationName, fields: object): boolean {
   const properties = Object.fromEntries(
     parameters.map((each) => [each.name, each.schema.$ref ? { $ref: `api${each.schema.$ref}` } : each.schema]),
   );
-  return ajv.validate(
-    { type: "object", properties, required: Object.keys(properties), additionalProperties: false },
-    fields,
-  );
+  const required = parameters.filter((each) => each.required === true).map((each) => each.name);
+  return ajv.validate({ type: "object", properties, required, additionalProperties: false }, fields);
 }
 
 /** @param endpoint - of a node, as `ws://host:port` or `wss://host:port`. */

@@ -9,6 +9,7 @@
  * Invariants:
  * - A lease is released here only if nobody can know its id: its request had no `requestId`, and no byte of the reply was written.
  * - Waiters have a quota of their own, so they cannot keep out the release for which they wait.
+ * - Observers have another, so they cannot keep out waiters.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
@@ -19,6 +20,7 @@ import { type HttpHandler, send } from "../pages.ts";
 import { admitPage, authorize, type CallerRules, type Connection, connectionOf } from "./callers.ts";
 import { HttpFailure, refusal, toFailure } from "./failures.ts";
 import { LEASE_OPERATIONS } from "./lease-operations.ts";
+import { LockObservers } from "./observers.ts";
 import type { CallResult, LockCall, Operation } from "./operation.ts";
 import { parseBody, parseQuery, readBody } from "./read-input.ts";
 import { READ_OPERATIONS } from "./read-operations.ts";
@@ -51,7 +53,7 @@ export interface LockApiOptions extends CallerRules {
   readonly triage: (error: unknown) => QuorateError;
 }
 
-/** A request that waits for a lock. */
+/** A request that waits for a lock, or for another holder. */
 interface Waiter {
   readonly controller: AbortController;
   /** Throws if the caller has lost its right. */
@@ -64,6 +66,8 @@ export class LockApi {
   readonly #options: LockApiOptions;
   readonly #client: OwnClient;
   readonly #waitQuota: RequestQuota;
+  readonly #observeQuota: RequestQuota;
+  readonly #observers: LockObservers;
   readonly #callQuota: RequestQuota;
   readonly #waiters = new Set<Waiter>();
   #openCount = 0;
@@ -74,6 +78,8 @@ export class LockApi {
     this.#options = options;
     this.#client = new OwnClient(options.clock, () => options.connect(SESSION_TTL_MS));
     this.#waitQuota = new RequestQuota("requests that wait for locks", options.limits);
+    this.#observeQuota = new RequestQuota("requests that wait for another holder", options.limits);
+    this.#observers = new LockObservers(options.clock);
     this.#callQuota = new RequestQuota("unanswered requests", options.limits);
     options.access?.onTokensChanged(() => this.#dismissRefusedWaiters());
   }
@@ -124,7 +130,8 @@ export class LockApi {
     authorizeCall();
     this.#requireService();
 
-    const quota = call.waits ? this.#waitQuota : this.#callQuota;
+    const waitQuota = operation.method === "GET" ? this.#observeQuota : this.#waitQuota;
+    const quota = call.waits ? waitQuota : this.#callQuota;
     quota.add(connection.countedAddress, tokenName);
     this.#openCount += 1;
     try {
@@ -158,7 +165,8 @@ export class LockApi {
     const stopListening = waiter && onAbort(connection.closed, () => waiter.controller.abort());
     if (waiter !== null) this.#waiters.add(waiter);
     try {
-      return await this.#client.use((quorate) => call.run(quorate, { defaultOwner, tokenName, signal }), IDLE_MS);
+      const context = { defaultOwner, tokenName, signal, observers: this.#observers };
+      return await this.#client.use((quorate) => call.run(quorate, context), IDLE_MS);
     } catch (error) {
       const failure = this.#toFailure(error, call.repeatAdvice);
       const cause: unknown = failure.body.code === "CLOSED" ? stoppingFailure() : signal?.reason;

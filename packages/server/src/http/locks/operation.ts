@@ -2,6 +2,7 @@
 import { argument } from "@quorate/base";
 import type { Quorate } from "@quorate/sdk";
 import { badRequest } from "./failures.ts";
+import type { LockObservers } from "./observers.ts";
 
 /** For how long a request that does not wait for a lock waits for the cluster. That covers several elections. */
 export const ANSWER_MS = 5_000;
@@ -15,6 +16,7 @@ export interface CallContext {
   readonly tokenName: string;
   /** Ends the wait for a lock. Only a call that waits has it. */
   readonly signal: AbortSignal | undefined;
+  readonly observers: LockObservers;
 }
 
 export interface CallResult {

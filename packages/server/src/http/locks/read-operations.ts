@@ -1,28 +1,44 @@
 /** The operations that only read a lock: their fields, and the calls of the Node client that serve them. */
-import { type argument, hasClass } from "@quorate/base";
-import { type DescribedClaim, LEASE_RULES, type LockListing } from "@quorate/lock";
-import { CALL_OPTIONS, type LockCall, type Operation, operation, REPEAT } from "./operation.ts";
+import { argument } from "@quorate/base";
+import { LEASE_RULES } from "@quorate/lock";
+import { readDescription } from "./description.ts";
+import { badRequest } from "./failures.ts";
+import { CALL_OPTIONS, type LockCall, type Operation, operation, REPEAT, WAIT_MS_MAX } from "./operation.ts";
 
+interface DescribeFields {
+  readonly lock: string;
+  readonly knownToken?: string;
+  readonly waitMs?: string;
+}
+
+const { optional } = argument;
 const { name } = LEASE_RULES;
-const digits: argument.ArgumentRule = (given) =>
-  typeof given === "string" && /^\d{1,20}$/u.test(given) ? "" : "a fencing token in decimal digits";
+const isDigits = (given: unknown): boolean => typeof given === "string" && /^\d{1,20}$/u.test(given);
+const token: argument.ArgumentRule = (given) => (isDigits(given) ? "" : "a fencing token in decimal digits");
+const waitMs: argument.ArgumentRule = (given) =>
+  argument.wholeNumber(0, WAIT_MS_MAX)(isDigits(given) ? Number(given) : given);
+
+const DESCRIBE_RULES = { lock: name, knownToken: optional(token), waitMs: optional(waitMs) };
 
 export const READ_OPERATIONS: ReadonlyMap<string, Operation> = new Map([
-  ["/v1/lock/describe", operation("GET", { lock: name }, describe)],
-  ["/v1/lock/validate", operation("GET", { lock: name, token: digits }, validate)],
+  ["/v1/lock/describe", operation("GET", DESCRIBE_RULES, describe)],
+  ["/v1/lock/validate", operation("GET", { lock: name, token }, validate)],
 ]);
 
-function describe(fields: { readonly lock: string }): LockCall {
+function describe(fields: DescribeFields): LockCall {
+  if ((fields.knownToken === undefined) !== (fields.waitMs === undefined)) {
+    throw badRequest(
+      "knownToken and waitMs come together. To wait for another holder, send the last holderToken that you saw as knownToken, or 0 for a free lock.",
+    );
+  }
+  const wait = { knownToken: Number(fields.knownToken), waitMs: Number(fields.waitMs ?? 0) };
   return {
     locks: [fields.lock],
-    waits: false,
+    waits: wait.waitMs > 0,
     repeatAdvice: REPEAT,
-    async run({ client, lock }) {
-      // A read has the log time of the last write, which is long ago in an idle cluster. A session writes regularly.
-      await client.session(CALL_OPTIONS).catch((error: unknown) => {
-        if (!hasClass(error, "full")) throw error;
-      });
-      return { body: listingBody(await lock.describe(fields.lock, CALL_OPTIONS)) };
+    async run(quorate, { observers, signal }) {
+      if (signal === undefined) return { body: await readDescription(quorate, fields.lock) };
+      return { body: await observers.observe(quorate, fields.lock, { ...wait, signal }) };
     },
   };
 }
@@ -35,33 +51,5 @@ function validate(fields: { readonly lock: string; readonly token: string }): Lo
     run: async ({ lock }) => ({
       body: { valid: await lock.validate(fields.lock, Number(fields.token), CALL_OPTIONS) },
     }),
-  };
-}
-
-function listingBody(listing: LockListing): object {
-  const { logTimeMs } = listing;
-  const between = (fromMs: number, toMs: number): number => Math.max(0, Math.round(toMs - fromMs));
-  const common = (lockRequest: DescribedClaim): object => ({
-    owner: new TextDecoder().decode(lockRequest.value),
-    mode: lockRequest.mode,
-    permits: lockRequest.permits,
-  });
-  return {
-    lock: listing.name,
-    permitsMax: listing.permitsMax,
-    holders: listing.occupants.map((lockRequest) => ({
-      ...common(lockRequest),
-      state: lockRequest.state,
-      token: lockRequest.token,
-      isLease: lockRequest.isLease === true,
-      heldMs: between(lockRequest.grantedAtMs, logTimeMs),
-      remainingMs: lockRequest.endsAtMs === 0 ? null : between(logTimeMs, lockRequest.endsAtMs),
-    })),
-    holderCount: listing.occupantCount,
-    waiters: listing.waiters.map((lockRequest) => ({
-      ...common(lockRequest),
-      waitedMs: between(lockRequest.queuedAtMs, logTimeMs),
-    })),
-    waiterCount: listing.waiterCount,
   };
 }
