@@ -136,7 +136,9 @@ export class Load {
 
   async #takeLease(): Promise<void> {
     const { lock } = this.client;
-    const { id, token } = await lock.lease(`${this.#name} lease`, { ...OPTIONS, ttlMs: 600_000 });
+    const terms = { ...OPTIONS, ttlMs: 600_000, requestId: crypto.randomUUID() };
+    const { id, token } = await lock.lease(`${this.#name} lease`, terms);
+    assert.equal((await lock.lease(`${this.#name} lease`, terms)).id, id);
     assert.equal((await lock.extend(id, OPTIONS)).token, token);
     assert.equal(await lock.release(id, OPTIONS), true);
     await assert.rejects(lock.extend(id, OPTIONS), { code: "LOCK_LOST", reason: "lease-ended" });

@@ -123,6 +123,19 @@ function assertNoFault({ log }: Processes): void {
   assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(log)?.[0], undefined);
 }
 
+/** Returns what a start needs of each group. Any release may remove unfinished and superseded files before it refuses. */
+async function describeData(nodes: Processes, folder: string): Promise<object[]> {
+  const { faults, groups, snapshots } = JSON.parse(await nodes.run(PRESENT, "log", "inspect", folder, "--json"));
+  assert.deepEqual(faults, []);
+  assert.ok(snapshots.length > 0);
+  return groups
+    .toSorted((one, other) => one.group - other.group)
+    .map(({ group, promised, slotTo }) => {
+      const snapshotSlot = Math.max(0, ...snapshots.filter((each) => each.group === group).map(({ slot }) => slot));
+      return { group, promised, snapshotSlot, lastSlot: Math.max(snapshotSlot, slotTo) };
+    });
+}
+
 test(
   `a cluster of ${LAST_RELEASE} is upgraded node by node while old and new clients use it, and no call fails`,
   { skip: withoutHistory(LAST_RELEASE) },
@@ -150,6 +163,7 @@ test(
       balances,
       balances.map((_, index) => index + 1),
     );
+    await upgrade.assertReplicasAgree();
     assertNoFault(nodes);
 
     await t.test("the commands of the old release work with the new nodes", async () => {
@@ -167,12 +181,12 @@ test(
       await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
     });
 
-    await t.test("a node can go back to the old release, and computes the same state", async () => {
+    await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
       await nodes.stop(1, "SIGTERM");
-      await nodes.start(1, old);
-      await nodes.run(old, "member", "wait", "1", "--timeout", "60s");
-      await Promise.race([upgrade.assertReplicasAgree(), nodes.crashed]);
-      assertNoFault(nodes);
+      const data = join(folder, "1");
+      const before = await describeData(nodes, data);
+      await assert.rejects(nodes.start(1, old), /LOG_NEWER/u);
+      assert.deepEqual(await describeData(nodes, data), before);
     });
   },
 );

@@ -137,12 +137,14 @@ test("a repetition at another node gets the same lease, or the same place in the
   assert.equal(summarize(await send(two, "acquire", { ...fields, lock: "other" })), "422 REFUSED key-reused");
 
   const waiting = { ...fields, waitMs, requestId: crypto.randomUUID() };
-  const original = send(one, "acquire", waiting);
+  const original = succeed(one, "acquire", waiting);
   await untilWaiting(q, "again", 1);
   const repeated = succeed(two, "acquire", waiting);
-  assert.equal(summarize(await original), "410 LOCK_LOST lock-revoked");
+  assert.equal(summarize(await send(three, "acquire", { ...waiting, waitMs: 1_000 })), "409 DEADLINE lock-busy");
   await succeed(one, "release", { id });
   assert.equal(await q.lock.validate("again", (await repeated).token), true);
+  assert.equal((await original).id, (await repeated).id);
+  assert.equal(summarize(await send(three, "acquire", fields)), "410 LOCK_LOST lease-ended");
 });
 
 test("a revoked lease cannot be extended", async () => {
@@ -159,24 +161,24 @@ test("a waiter that disconnects leaves the queue", async () => {
   await untilWaiting(q, "left", 0);
 });
 
-test("a lease whose reply cannot be sent is released, unless a repetition may ask for it", async () => {
+test("a lease whose reply cannot be sent is given back, and its request can be repeated", async () => {
   await using cluster = await startThree();
   const [node, other] = [cluster.nodes.get(1)!, cluster.nodes.get(2)!];
   await succeed(node.endpoint, "acquire", { lock: "warm", ttlMs });
   // Without a quorum, the node sees the end of both connections before the grants.
   node.cutOff(true);
   const requestId = crypto.randomUUID();
-  for (const fields of [{ lock: "dropped" }, { lock: "kept", requestId }]) {
+  for (const fields of [{ lock: "dropped" }, { lock: "repeated", requestId }]) {
     const body = JSON.stringify({ ...fields, ttlMs });
     const socket = connectTcp(Number(new URL(node.endpoint).port), "127.0.0.1");
     socket.end(`POST /v1/lock/acquire HTTP/1.1\r\nhost: node\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
     await once(socket.resume(), "close");
   }
   node.cutOff(false);
-  await until("the later one is granted", async () => (await other.lock.describe("kept")).occupantCount === 1);
-  await other.lock.acquire("dropped", { timeoutMs: waitMs });
-  const { token } = (await other.lock.describe("kept")).occupants[0]!;
-  assert.equal((await succeed(node.endpoint, "acquire", { lock: "kept", ttlMs, requestId })).token, token);
+  // The node's session applies its commands in order, so both have been granted by now.
+  await succeed(node.endpoint, "acquire", { lock: "later", ttlMs, waitMs });
+  await other.lock.withLock(["dropped", "repeated"], () => undefined, { timeoutMs: waitMs });
+  await succeed(node.endpoint, "acquire", { lock: "repeated", ttlMs, requestId });
 });
 
 test("the node and the OpenAPI file refuse the same fields", async () => {
