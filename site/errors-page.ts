@@ -7,7 +7,7 @@ const IN_DOUBT: readonly Outcome[] = ["not-applied", "unknown"];
 const REASON_MEANINGS: { readonly [R in Reason]: string } = {
   "key-reserved": "A transaction or a move holds the key. The client retries automatically.",
   "key-reused":
-    "An earlier call to a machine or a room, or an earlier `q.transact`, had this `idempotencyKey` with another command, argument or request.",
+    "An earlier call to a machine or a room, or an earlier `q.transact`, had this `idempotencyKey` with another command, argument or request. Or an earlier request for a lease had this `requestId` with other terms, another token or another owner.",
   "backlog-full": "The room's effects have piled up. The refusal comes from Quorate, not from your code.",
   "deploy-behind": "The call or the moved room comes from a newer deploy, which this group does not have yet.",
   "date-unknown": "The group has no date: the clocks of a majority have never agreed, or an upgrade is not complete.",
@@ -26,7 +26,7 @@ const REASON_MEANINGS: { readonly [R in Reason]: string } = {
   "lock-session-ended": "The holder's session has ended, and its locks with it.",
   "lock-client-closing": "The holder's own client is closing.",
   "lease-ended":
-    "The [lease](../guide/leases.md) has expired or was released, or a restore or a failover with a loss has ended it.",
+    "The [lease](../guide/leases.md) has expired or was released, or a restore or a failover with a loss has ended it. From `lease`: the request with this `requestId` has ended, so draw a new one.",
   "record-exists": "`insert` found that a record with this key already exists.",
   "record-missing": "`update` found no record with this key.",
   "not-unique": "Another record of the tenant has the same values in a unique index.",
