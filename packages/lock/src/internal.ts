@@ -20,7 +20,6 @@ export { RELAY, type Relay, type Relayed } from "./client/lease.ts";
 export { decodeLeaseId, encodeLeaseId } from "./client/lease-id.ts";
 export type { ClaimState, LockMode, Requester, Want } from "./machine/lock-request.ts";
 export type { ForcedClaim, LockCommand, LockRefusal, LockResult } from "./machine/command.ts";
-export { REQUESTERS_SINCE } from "./machine/command.ts";
 export type { Leader } from "./machine/election.ts";
 export { LOCK_MACHINE, lockMachine, type LockShape } from "./machine/machine.ts";
 export type {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
-import { decodeLeaseId, lock } from "@quorate/lock";
+import { decodeLeaseId, lock, lockMachine } from "@quorate/lock";
 import { TestClock } from "../../test-clock.ts";
 import { LogOfOne, settled, TestCaller } from "../log-of-one.ts";
 
@@ -139,6 +139,27 @@ test("after a long wait, a caller that counts from before its call has most of t
   }
 });
 
+test("if a lease cannot be lengthened after its wait, the caller gets it as long as half of it is left", async () => {
+  for (const [waitMs, expected] of [
+    [29_000, "fulfilled"],
+    [200_000, "rejected"],
+  ]) {
+    const { log, clock, callers, ann, ben } = createScene();
+    const held = await ben.lease("a", { ttlMs: 600_000 });
+    const call = callers[0].call.bind(callers[0]);
+    const overloaded = new QuorateError("OVERLOADED", "too many calls", { outcome: "not-applied" });
+    callers[0].call = (address, command, options) =>
+      lockMachine.codecs.command.decode(command).kind === "extend"
+        ? Promise.reject(overloaded)
+        : call(address, command, options);
+    const waiting = Promise.allSettled([ann.lease("a", { ...REPEATABLE, timeoutMs: 0 })]);
+    await clock.pass(waitMs);
+    log.advanceTo(waitMs);
+    await ben.release(held.id);
+    assert.equal((await waiting)[0].status, expected);
+  }
+});
+
 test("a revoked lease keeps its lock until its deadline, and cannot be extended or repeated", async () => {
   const { log, ann, ben } = createScene();
   const { id, token } = await ann.lease("a", { ...REPEATABLE, ttlMs: 600_000 });
@@ -214,10 +235,10 @@ test("a lease survives a snapshot, but after a restore no old token is valid or 
   await settled();
   await held.release();
   log.machine = log.restored();
-  log.machine.noteRestored(log.revision);
+  log.machine.noteRestored(log.revision, log.logTimeMs);
   assert.equal((await ben.extend(id)).token, token);
   log.machine = log.restored();
-  log.machine.noteRestored((log.revision += 1e9));
+  log.machine.noteRestored((log.revision += 1e9), log.logTimeMs);
   assert.deepEqual(
     [await ben.validate("a", token), await ben.release(id), await ben.tryAcquire("a")],
     [false, false, null],

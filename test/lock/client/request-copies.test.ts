@@ -113,7 +113,7 @@ const ENDS = {
   },
   "a restore": ({ log }) => {
     log.machine = log.restored();
-    log.machine.noteRestored((log.revision += 1e9));
+    log.machine.noteRestored((log.revision += 1e9), log.logTimeMs);
     log.advanceTo(10_000);
   },
 };
@@ -125,6 +125,24 @@ for (const [what, end] of Object.entries(ENDS))
     await assert.rejects(scene.ben.lease("a", REQUEST), ENDED);
     assert.ok(await scene.isFree());
   });
+
+test("a restore remembers the request of an old lease for an hour from then", async () => {
+  const { log, ann } = createScene();
+  const request = { ...REQUEST, ttlMs: 7_201_000 };
+  await ann.lease("a", request);
+  log.advanceTo(7_200_000);
+  log.machine = log.restored();
+  log.machine.noteRestored((log.revision += 1e9), log.logTimeMs);
+  log.advanceTo(7_202_000);
+  await ann.withdraw("b", { requestId: idOf(1) });
+  await assert.rejects(ann.lease("a", request), ENDED);
+});
+
+test("a withdrawal needs a lock, by which a node can check its rights", () => {
+  const requester = { tokenName: "", hasOwner: false };
+  const command = { kind: "withdraw", secret: requestId, locks: [], value: new Uint8Array(0), requester };
+  assert.throws(() => new LogOfOne().apply(1, command), /no lock/);
+});
 
 test("a withdrawal may overtake all copies", async () => {
   const { ann, ben, isFree } = createScene();
@@ -218,6 +236,8 @@ test("a requestId that others may choose too is refused, and a random one is not
     "00000000-0000-0000-0000-000000000000",
     "FFFFFFFF-FFFF-FFFF-FFFF-FFFFFFFFFFFF",
     "00000000-0000-4000-8000-000000000017",
+    "00000000-0000-4000-8000-000000009731",
+    "d41d8cd98f00b204e9800998ecf8427e",
     "0000000000000000017c3e9a5b2d84f6",
     "aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeeee",
     "12345678-1234-1234-1234-123456789012",
@@ -246,3 +266,19 @@ for (const refusal of [{ code: "NOT_ACTIVE" }, { code: "DENIED", reason: "needs-
     await ben.release(id);
     await assert.rejects(ann.lease("a", REQUEST), ENDED);
   });
+
+test("during an upgrade, a copy whose place another has taken is not told that its request has ended", async () => {
+  const { callers, ann, ben, cat } = createScene();
+  for (const caller of callers) {
+    const call = caller.call.bind(caller);
+    const refusal = new QuorateError("NOT_ACTIVE", "not yet", { outcome: "not-applied" });
+    caller.call = (address, ...rest) => (address === "lock@5" ? Promise.reject(refusal) : call(address, ...rest));
+  }
+  const held = await cat.acquire("a");
+  const first = assert.rejects(ann.lease("a", REQUEST), { reason: "lock-revoked", message: /taken its place/ });
+  await settled();
+  const second = ben.lease("a", REQUEST);
+  await first;
+  await held.release();
+  await second;
+});

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { lockMachine } from "@quorate/lock";
 import { connect } from "quorate";
 import { hashOf, newToken } from "../../../packages/server/src/security/tokens.ts";
 import { writeTokens } from "../../quorate/write-tokens.ts";
@@ -73,6 +74,17 @@ test("a Node client is the same caller as an HTTP caller with its token, and no 
   await assert.rejects(same.lock.withdraw("other", { requestId }), { code: "DENIED" });
   assert.equal((await succeed(endpoint, "acquire", { lock, ttlMs, requestId }, billing)).id, id);
   assert.equal(await same.lock.withdraw(lock, { requestId }), true);
+});
+
+test("a client of the wire protocol cannot name another token, at any address", async () => {
+  await using other = connect({ endpoints: [endpoint], token: secrets.refunds });
+  const [lock, secret] = ["order/wire", crypto.randomUUID().replaceAll("-", "")];
+  await succeed(endpoint, "acquire", { lock, ttlMs, requestId: secret }, billing);
+  const { command, result } = lockMachine.codecs;
+  const requester = { tokenName: "billing", hasOwner: false };
+  const bytes = command.encode({ kind: "withdraw", secret, locks: [lock], value: new Uint8Array(0), requester });
+  for (const address of ["lock@5", "lock@4", "lock"])
+    assert.equal(result.decode((await other.client.call(address, bytes)).bytes).kind, "refused");
 });
 
 test("a requestId that others may choose too gets 400", async () => {

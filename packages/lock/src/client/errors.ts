@@ -54,9 +54,14 @@ export function foreignRequestError(locks: string): QuorateError {
   });
 }
 
+const REQUEST_ENDS = {
+  "came late": "has ended. It was withdrawn, or its lease was released, was revoked or has expired. To ask again, draw",
+  waited: "has ended while this copy waited, or has too many later copies. To ask again, withdraw it, and draw",
+};
+
 /** Creates the error for a copy of a request that has ended (lock rule 14). */
-export function requestEndedError(locks: string): QuorateError {
-  const message = `Acquiring ${locks}: the request with this requestId has ended. It was withdrawn, or its lease was released, was revoked or has expired. To ask again, draw a new requestId.`;
+export function requestEndedError(locks: string, copy: keyof typeof REQUEST_ENDS): QuorateError {
+  const message = `Acquiring ${locks}: the request with this requestId ${REQUEST_ENDS[copy]} a new requestId.`;
   return new QuorateError("LOCK_LOST", message, {
     outcome: "not-applied",
     detail: { lock: locks },

@@ -11,7 +11,7 @@
  * - If the caller gets no lease, and nobody else knows the secret, the lock request leaves the log.
  * - With a `requestId`, a repetition of the request may be using the lease. So this client cancels only its own copy.
  */
-import { type Clock, forwardAbort, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
+import { type Clock, forwardAbort, hasCode, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
 import { type Caller, type CallOptions, LocalLease, localLeaseMs } from "@quorate/machine";
 
 import type { Deadline } from "../machine/lock-request.ts";
@@ -94,7 +94,7 @@ export class Leases {
     const anyRequest = { sequence: 0, secret: deadline.secret, locks: wants.map(({ lock }) => lock) };
     const { promise: released, resolve: onReleased } = Promise.withResolvers<void>();
     const releaseLease = (): Promise<void> => this.release(anyRequest, { timeoutMs: 0 }).then(() => onReleased());
-    const acquisition: LeaseAcquisition = isRepeatable ? requested : { ...requested, releaseLease };
+    let acquisition: LeaseAcquisition = isRepeatable ? requested : { ...requested, releaseLease };
     const cancellation = new Cancellation(acquisition);
     const diagnosis = new WaitDiagnosis(acquisition);
     let created: CreatedRequest | null = null;
@@ -102,24 +102,18 @@ export class Leases {
     try {
       created = await createRequest(acquisition, diagnosis, cancellation).catch((error: unknown) => {
         if (!isRepeatable || !needsUpgrade(error)) throw error;
-        return createRequest({ ...acquisition, requester: undefined }, diagnosis, cancellation);
+        acquisition = { ...acquisition, requester: undefined };
+        return createRequest(acquisition, diagnosis, cancellation);
       });
       if (created === null) throw await diagnosis.createError("at once (ifAvailable)");
       const { confirmer, result, sentAt } = created;
       confirmer.dequeuer.noteReply(sentAt.nowMs, "exact");
       if (result.kind === "claim") diagnosis.noteBusy(confirmer.lease.id, created.logTimeMs);
       report = result.kind === "lease" ? { result, sentAt } : await waitForLease(acquisition, created, cancellation);
-      if (report.result.state === "ended") throw requestEndedError(joinNames(acquisition));
+      if (report.result.state === "ended") throw requestEndedError(joinNames(acquisition), "came late");
       const key = { ...anyRequest, sequence: report.result.sequence };
-      let lease = this.#createLease(key, report, confirmer.lease.clock, calledMs);
-      const usefulMs = localLeaseMs(deadline.ttlMs, this.#drift) / 2;
-      for (let count = 0; count < REFRESHES_MAX; count++) {
-        const driftMs = this.#findDriftSince(calledMs);
-        const needsAllowance = count === 0 && driftMs > deadline.ttlMs * DRIFT_SHARE_MAX;
-        if (!needsAllowance && lease.remainingMs() > usefulMs) break;
-        const ttlMs = Math.min(deadline.ttlMs + driftMs, LEASE_TTL_MS_MAX);
-        lease = await this.extend(key, ttlMs, graceOptionsOf(acquisition, cancellation), calledMs);
-      }
+      const granted = this.#createLease(key, report, confirmer.lease.clock, calledMs);
+      const lease = await this.#makeUseful(key, granted, acquisition, cancellation, calledMs);
       acquisition.relay?.onLease?.(() => withdrawRequest(acquisition, null));
       return lease;
     } catch (cause) {
@@ -129,11 +123,40 @@ export class Leases {
       const mayExist = cause.outcome === "unknown" || (report !== null && cause.code !== "LOCK_LOST");
       // The program may close its client as soon as it has the error, which would stop the release.
       if (!mayExist || (!isRepeatable && (await resolvesInTime(released, acquisition.clock)))) throw error;
-      throw unsettledError(acquisition, error);
+      throw unsettledError(requested, error);
     } finally {
       diagnosis.end();
       cancellation.end();
     }
+  }
+
+  /** Extends a new lease if a late reply (lock rule 3) or the drift during its wait (lock rule 15) has left too little of it. */
+  async #makeUseful(
+    key: LeaseKey,
+    granted: Lease,
+    acquisition: LeaseAcquisition,
+    cancellation: Cancellation,
+    calledMs: number,
+  ): Promise<Lease> {
+    const { ttlMs } = acquisition.deadline;
+    const usefulMs = localLeaseMs(ttlMs, this.#drift) / 2;
+    const findWaitMs = (): number => this.#clock.read().nowMs - calledMs;
+    let lease = granted;
+    for (let count = 0; count < REFRESHES_MAX; count++) {
+      // This much log time makes up for what `validMs` takes off the wait.
+      const driftMs = Math.floor((findWaitMs() * 2 * this.#drift) / (1 - this.#drift));
+      const needsAllowance = count === 0 && driftMs > ttlMs * DRIFT_SHARE_MAX;
+      if (!needsAllowance && lease.remainingMs() > usefulMs) break;
+      const options = graceOptionsOf(acquisition, cancellation);
+      try {
+        lease = await this.extend(key, Math.min(ttlMs + driftMs, LEASE_TTL_MS_MAX), options, calledMs);
+      } catch (error) {
+        const isStillUseful = Math.min(lease.validMs - findWaitMs(), lease.remainingMs()) > usefulMs;
+        if (!isStillUseful || !hasCode(error, "DEADLINE", "NO_LEADER", "NO_REPLICA", "OVERLOADED")) throw error;
+        break;
+      }
+    }
+    return lease;
   }
 
   /** @param calledMs - the monotonic time from which `validMs` counts. */
@@ -169,11 +192,6 @@ export class Leases {
     if (result.kind === "refused") throw foreignRequestError(request.locks.join(", "));
     if (result.kind !== "released") throw unexpectedAnswerError("withdraw", result.kind);
     return result.released;
-  }
-
-  /** Returns the log time that makes up for what `validMs` takes off a wait since `calledMs`. */
-  #findDriftSince(calledMs: number): number {
-    return Math.floor(((this.#clock.read().nowMs - calledMs) * 2 * this.#drift) / (1 - this.#drift));
   }
 
   /** @param clock - the one of which `sentAt` is a reading. */
@@ -217,8 +235,10 @@ async function waitForLease(
     const { state, token } = result.status;
     if (state === "queued" || state === "delayed") return null;
     if (result.session !== confirmer.lease.id) throw sessionEndedError(joinNames(acquisition));
-    if (state === "none" && acquisition.requester !== undefined) throw requestEndedError(joinNames(acquisition));
-    throw lostError(joinNames(acquisition), token, lossOf("lock-revoked"));
+    if (state === "none" && acquisition.requester !== undefined)
+      throw requestEndedError(joinNames(acquisition), "waited");
+    const why = "an operator has revoked it, or a later request with the same requestId has taken its place";
+    throw lostError(joinNames(acquisition), token, { reason: "lock-revoked", why });
   };
   try {
     return await watchRequest(acquisition, created, waiter, stop.signal, collectLease);

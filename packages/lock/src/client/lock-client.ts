@@ -198,8 +198,8 @@ export interface LockClient {
   /** Releases a lease, without a lock delay. Returns false if it had ended already. */
   release(id: string, options?: CallOptions): Promise<boolean>;
   /**
-   * Ends a request for a lease, whether it waits, holds its locks, or is still on its way. Returns false if it neither
-   * waited nor held them.
+   * Ends a request for a lease, whether it waits or is still on its way, and releases its lease. Returns false if it neither
+   * waited nor held the locks. Never ask with this `requestId` again, even if this call fails: it may still take effect.
    */
   withdraw(names: string | readonly string[], options: WithdrawOptions): Promise<boolean>;
   /** Returns the holders and waiters of one lock. */

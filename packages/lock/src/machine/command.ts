@@ -258,6 +258,13 @@ export function decodeRequester([tokenName, hasOwner]: RequesterTuple): Requeste
 
 const checkLockNames = checkList(checkLockName, LOCKS_PER_REQUEST_MAX);
 
+/** A node checks rights by the names, so a `withdraw` without any would let every token leave tombstones. */
+const checkSomeLockNames: Check<readonly string[]> = (value) => {
+  const names = checkLockNames(value);
+  if (names.length === 0) throw new TypeError("a request for no lock");
+  return names;
+};
+
 type LeaseKeyTuple = readonly [sequence: number, secret: string, locks: readonly string[]];
 
 export const checkLeaseKey: Check<LeaseKeyTuple> = checkTuple(checkCount, checkSecret, checkLockNames);
@@ -294,7 +301,7 @@ const commandTuples = tupleCodec(
     10: checkTuple(checkOneOf(10), checkLeaseKey, checkInt(0, LEASE_TTL_MS_MAX)),
     11: checkTuple(checkOneOf(11), checkLeaseKey),
     12: checkTuple(checkOneOf(12), ...ACQUIRE_CHECKS, checkLeaseDeadline, checkRequester),
-    13: checkTuple(checkOneOf(13), checkSecret, checkLockNames, checkBytes(VALUE_BYTES_MAX), checkRequester),
+    13: checkTuple(checkOneOf(13), checkSecret, checkSomeLockNames, checkBytes(VALUE_BYTES_MAX), checkRequester),
   }),
 );
 

@@ -254,12 +254,11 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     return findLongestLeaseMs(this.#table);
   }
 
-  noteRestored(revision: number): void {
+  noteRestored(revision: number, logTimeMs: number): void {
     const isRestored = this.#imageRevision !== undefined && this.#imageRevision !== revision;
     if (!isRestored) return;
     const leases = loseLeases(this.#table, ({ endsAtMs }) => endsAtMs);
-    // No step gives the log time here. An earlier one forgets no tombstone too soon.
-    for (const lease of leases) this.#noteEnd(lease, lease.grantedAtMs);
+    for (const lease of leases) this.#noteEnd(lease, logTimeMs);
   }
 
   query(query: LockQuery): LockAnswer {

@@ -147,7 +147,7 @@ class ComposedMachine implements Composite {
     machines.position = this;
     machines.restoredRevision = position.revision;
     machines.ranges?.noteRestored(position.revision);
-    machines.lockKeeper?.noteRestored?.(position.revision);
+    machines.lockKeeper?.noteRestored?.(position.revision, position.logTimeMs);
     if (machines.ranges?.hasUnfinished === true) settings.onUnfinished();
     if (machines.all.some(({ definition }) => settings.auditedOften.has(definition.name))) this.auditedChanges = 1;
   }

@@ -147,7 +147,7 @@ export interface LockKeeper {
   /** Returns the longest time to live of a grant that belongs to no session. After a loss of entries, locks pause for that long. */
   findLongestLeaseMs?(): number;
   /** Gets the revision with which the log begins after it has read an image. Only the restore of a backup has raised it. */
-  noteRestored?(revision: number): void;
+  noteRestored?(revision: number, logTimeMs: number): void;
 }
 
 /** Says which keys a log owns. */

@@ -1,13 +1,6 @@
 import type { ClientFrame } from "@quorate/client";
-import {
-  LOCK_MACHINE,
-  type LockCommand,
-  lockMachine,
-  type LockQuery,
-  type LockWatch,
-  REQUESTERS_SINCE,
-} from "@quorate/lock";
-import { machineNameOf, machineVersionOf } from "@quorate/machine";
+import { LOCK_MACHINE, type LockCommand, lockMachine, type LockQuery, type LockWatch } from "@quorate/lock";
+import { machineNameOf } from "@quorate/machine";
 import { ADMIN, type Permission, NO_PERMISSIONS } from "./permission.ts";
 
 /** Returns the permissions that a command to the locks requires. */
@@ -38,7 +31,6 @@ export function lockCommandPermissions(command: LockCommand): readonly Permissio
 /** Ties a command with a `requestId` to the token of its connection (lock rule 13). Other frames stay as they are. */
 export function nameRequester(frame: ClientFrame, tokenName: string): ClientFrame {
   if (frame.kind !== "call" || machineNameOf(frame.machine) !== LOCK_MACHINE) return frame;
-  if (machineVersionOf(frame.machine) < REQUESTERS_SINCE) return frame;
   const codec = lockMachine.codecs.command;
   let command: LockCommand;
   try {

@@ -7,7 +7,7 @@
  * 4. Before the reply, the node checks the rights again.
  *
  * Invariants:
- * - A lease is released here only if nobody can know its id: its request had no `requestId`, and no byte of the reply was written.
+ * - A lease is given back here only if no byte of the reply was written. It stays if another copy of its request has got it.
  * - Waiters have a quota of their own, so they cannot keep out the release for which they wait.
  * - Observers have another, so they cannot keep out waiters.
  */
