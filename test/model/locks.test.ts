@@ -1,22 +1,25 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { QuorateError } from "@quorate/base";
 import { compare, operation } from "@quorate/kv";
 import { decodeLeaseId, election, Fence, lock, type LockClient, type LockCommand } from "@quorate/lock";
 import * as fc from "fast-check";
 import { isLogWrite } from "../../sim/src/faults/crash.ts";
+import { requestIdOf } from "../../sim/src/world/seeded-secrets.ts";
 import { Patience } from "./harness/patience.ts";
 import { Caller, type Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
 import { Acquisition } from "./locks/acquisition.ts";
+import { COPY_EVENTS, Copies, oldLockClientOf, VARIANTS } from "./locks/copies.ts";
 import { LeaseRequest, Leases } from "./locks/leases.ts";
 import {
+  type LockRequest,
   type LockRequests,
   describe,
   findBySecret,
   type Foreign,
   holds,
+  isCopy,
   isHeldUnder,
   leaderOf,
   type Limits,
@@ -24,6 +27,8 @@ import {
   list,
   PlainLocks,
   SESSION_TTL_MS,
+  waitingCopiesOf,
+  type Wish,
 } from "./locks/plain-locks.ts";
 import { Tap } from "./locks/tap.ts";
 import { Waiting } from "./locks/waiting.ts";
@@ -117,6 +122,9 @@ const leasing = fc
       delayMs: waiting.delayMs,
       abortsAt: fc.constantFrom(...Array<undefined>(8), 0, 1, 3, 40),
       isRepeatable: flag,
+      hasOwner: flag,
+      tokenName: fc.constantFrom(undefined, undefined, "", "billing"),
+      declinesAfterMs: fc.constantFrom(undefined, undefined, 0, 20),
     }),
     mode,
   )
@@ -124,10 +132,17 @@ const leasing = fc
 const forgery = fc.constantFrom("none", "none", "none", "revision", "secret", "names");
 /** What a caller does with a lease, and how long it pauses before. */
 const leaseUse = fc.tuple(
-  fc.constantFrom("extend", "extend", "release", "force", "repeat", "repeat otherwise"),
+  fc.constantFrom("extend", "extend", "release", "force", "repeat", "repeat", "withdraw"),
   fc.constantFrom(0, 0, 0, 80, 400),
   forgery,
   fc.option(ttl, { nil: undefined }),
+  fc.constantFrom("same", "same", "same", ...Object.keys(VARIANTS)),
+);
+/** What happens to one request, and the pause after it. Without a pause, the events race. */
+const copyEvent = fc.tuple(
+  fc.oneof(fc.constantFrom("copy", "copy", "declining copy", "old copy"), fc.constantFrom(...COPY_EVENTS)),
+  fc.constantFrom(0, 10, 10, 40),
+  fc.constantFrom(...Array<string>(12).fill("same"), ...Object.keys(VARIANTS)),
 );
 
 const COMMANDS = {
@@ -175,6 +190,8 @@ const COMMANDS = {
   leaseAndUse: [3, name, leasing, fc.array(leaseUse, { minLength: 1, maxLength: 4 })],
   useWrongIds: [1, names, flag],
   leaseBehindHolder: [3, leasing, fc.constantFrom("stays", "dies", "gives up", "freezes"), fc.boolean()],
+  sendCopies: [5, leasing, flag, fc.array(copyEvent, { minLength: 3, maxLength: 8, size: "max" })],
+  leaseAfterLongWait: [1, leasing, fc.constantFrom(100, 300), fc.constantFrom(400, 900)],
   leaseAndCutOff: [1, name, leasing, ...cutting],
   holdTooLong: [2, fc.constantFrom(20, 250), flag, fc.constantFrom("freezes", "sleeps", "dies")],
   close: [1],
@@ -210,13 +227,15 @@ class LocksModel {
   /** By caller: how long the answers of the nodes take, and until when. */
   readonly #slowAnswers = new Map<Caller, { readonly latencyMs: number; readonly untilMs: number }>();
   readonly #secondClients = new Map<Caller, LockClient>();
+  /** These send a `requestId` without a requester. */
+  readonly #oldClients = new Map<Caller, LockClient>();
   /** By caller: until when its timers may be late, or its locks in doubt. */
   readonly #oddUntilMs = new Map<Caller, number>();
   /** By caller, in the order of their numbers. */
   readonly #requests = new Map<Caller, (Acquisition | LeaseRequest)[]>();
   readonly #leases = new Leases(this);
-  /** The arguments of each call of `lease` with a `requestId`, by its secret. */
-  readonly #repeatable = new Map<string, { readonly names: string[]; readonly options: object }>();
+  /** The arguments of the first call of `lease` with each `requestId`. */
+  readonly #repeatable: { readonly names: string[]; readonly options: object }[] = [];
   /** By their unique reasons. */
   readonly #forces = new Map<string, { name: string; options; expected?: unknown }>();
   /** The unique values that the log has accepted. */
@@ -254,10 +273,19 @@ class LocksModel {
   }
 
   lockOf(caller: Caller, isSecond = false): LockClient {
+    if (this.#oldClients.has(caller)) return this.#oldClients.get(caller)!;
     const { client, process, owner } = caller.client;
     if (isSecond && !this.#secondClients.has(caller))
       this.#secondClients.set(caller, lock(client, process.clock, { owner }));
     return this.run.cover("LockClient", isSecond ? this.#secondClients.get(caller)! : caller.client.lock);
+  }
+
+  hasRequestEnded(secret: string | undefined): boolean {
+    return this.#locks.tombstones.has(secret);
+  }
+
+  hasSessionEnded(session: number): boolean {
+    return this.#endRevisions.has(session);
   }
 
   hasOddClock(caller: Caller): boolean {
@@ -290,12 +318,13 @@ class LocksModel {
     const before = this.states.at(-1)!.lockRequests;
     if (lockRequests === before) return;
     this.states.push({ revision: step.revision, atMs: this.run.world.nowMs, lockRequests, audit: [...audit] });
-    for (const requests of this.#requests.values())
-      for (const [index, each] of requests.entries())
-        each.follow(
-          lockRequests,
-          lockRequests.findLast(({ session, claim }) => session === each.session && claim === index + 1),
-        );
+    for (const requests of this.#requests.values()) {
+      for (const [index, each] of requests.entries()) {
+        const isOwn = (copy) => isCopy(copy, each.session, index + 1);
+        const lockRequest = lockRequests.findLast(({ copies }) => copies.some(isOwn));
+        each.follow(lockRequests, lockRequest, lockRequest?.copies.find(isOwn));
+      }
+    }
     for (const { session, claim, endsAtMs, names, token } of lockRequests.filter(
       (each) => each.endsAtMs > step.logTimeMs,
     )) {
@@ -320,77 +349,117 @@ class LocksModel {
   #apply(command: LockCommand, step, foreign: Foreign): void {
     if (command.kind === "extend") return this.#extendLease(command, step);
     if (command.kind === "release-lease") return this.#releaseLease(command.lease, step);
+    if (command.kind === "withdraw") return this.#withdraw(command, step);
     if (command.kind === "confirm" || command.kind === "dequeue") {
-      for (const each of command.claims.map((number) => this.#find(step.session, number))) {
+      for (const claim of command.claims) {
+        const each = this.#find(step.session, claim);
         if (command.kind === "confirm" && each?.lockRequest?.state === "held") this.noteConfirmation(each);
         if (command.kind !== "dequeue" || each?.lockRequest?.state !== "queued") continue;
         assert.ok(each.isPastHalfTime, "a lock request leaves its queue early");
         this.run.hit("a waiter leaves its queue before its deadline");
-        each.wasWithdrawn = true;
-        this.#locks.withdraw(each.lockRequest, step);
+        this.#leave(each, claim, step);
       }
       return;
     }
     if (command.kind === "force") return this.#force(command.reason, step);
     const own = this.#find(step.session, command.claim);
-    if (own?.lockRequest === undefined || own.lockRequest.state === "lost") {
+    const lockRequest = own?.lockRequest ?? (command.kind === "cancel" ? own?.received : undefined);
+    if (lockRequest === undefined || lockRequest.state === "lost") {
       if (command.kind === "acquire" && command.wants[0]!.lock.startsWith("l/"))
         this.#addRequest(command, step, foreign);
     } else if (command.kind === "acquire" || command.kind === "collect") {
       // A client repeats `acquire` if its session has changed meanwhile.
-      if (own.lockRequest.state !== "held") return;
+      if (lockRequest.state !== "held") return;
       this.noteConfirmation(own);
-      this.#locks.collect(own.lockRequest, step);
+      this.#locks.collect(lockRequest, step.session, command.claim, step);
       if (own instanceof LeaseRequest) this.run.hit("a waiter collects its lease");
       this.#noteLease(own, step);
     } else if (command.kind === "proclaim") {
-      if (!holds(own.lockRequest)) return;
+      if (!holds(lockRequest)) return;
       this.#proclaimed.add(textOf(command.value));
-      this.#locks.change(own.lockRequest, { value: textOf(command.value), valueRevision: step.revision });
+      this.#locks.change(lockRequest, { value: textOf(command.value), valueRevision: step.revision });
     } else {
       assert.ok(
         own.hasTimedOut || own.withdrawsAtMs <= this.run.world.nowMs + 0.001,
         "a lock request is withdrawn early",
       );
-      own.wasWithdrawn = true;
-      this.#locks.withdraw(own.lockRequest, step);
+      this.#leave(own, command.claim, step);
     }
   }
 
+  #leave(request: Acquisition | LeaseRequest, claim: number, step): void {
+    // One `dequeue` may name several copies of a lock request, so the one that `request` has seen may be stale.
+    const { sequence } = request.lockRequest ?? request.received;
+    const lockRequest = this.#locks.lockRequests.find((each) => each.sequence === sequence)!;
+    request.wasWithdrawn = true;
+    const wasLast = this.#locks.leave(lockRequest, step.session, claim, step);
+    if (wasLast && lockRequest.isLease) this.#leases.noteAbandoned(lockRequest);
+    if (request.received !== undefined)
+      this.run.hit(wasLast ? "a lease is given back" : "a recipient leaves a lease that another copy keeps");
+    else if (!wasLast) this.run.hit("a copy gives up, and another stays");
+  }
+
   #addRequest({ claim, value, deadline }, step, foreign: Foreign): void {
-    const owner = /^client \d+/u.exec(textOf(value))?.[0];
-    const asked = this.#all.find(({ caller }) => caller.client.owner === owner)?.caller;
-    const made = this.#requests.get(asked!)?.[claim - 1] ?? assert.fail("a lock request has a foreign value");
+    const made =
+      this.#findByValue(textOf(value), claim) ?? assert.fail(`lock request ${claim} has the value ${textOf(value)}`);
     const wish = { ...made.wish, deadline: made.deadlineOf(deadline ?? {}) };
     const first = findBySecret(this.#locks.lockRequests, wish.deadline?.secret);
     made.session = step.session;
     made.outcome = this.#locks.acquire(wish, step.session, claim, made.mayWait, step, foreign);
-    if (made.outcome !== "made") return;
-    if (first !== undefined) this.run.hit(`a repetition gets ${first.isLease ? "the lease" : "the place"} of another`);
+    if (made.outcome === "ended") this.run.hit("a late copy meets a tombstone");
+    if (made.outcome === "secret-in-use") this.run.hit("a repetition has other terms, or another caller");
+    if (made.outcome !== "made") return made.noteRefusal?.();
+    if (first !== undefined) this.#noteRepetition(first, wish);
     this.#noteLease(made, step);
+  }
+
+  /** @param first - as it was before the repetition. */
+  #noteRepetition(first: LockRequest, { requester, deadline }: Wish): void {
+    const { copies } = findBySecret(this.#locks.lockRequests, deadline!.secret)!;
+    if (first.isLease) this.run.hit("a repetition gets the lease of another");
+    else if (copies.length > 1) this.run.hit("copies wait side by side");
+    if ((first.requester === undefined) !== (requester === undefined))
+      this.run.hit("copies with and without a requester meet");
+    for (const { session, claim, isRecipient } of first.copies) {
+      if (copies.some((copy) => isCopy(copy, session, claim))) continue;
+      if (!isRecipient) this.#find(session, claim)!.wasDisplaced = true;
+      this.run.hit("a repetition displaces a copy");
+    }
+  }
+
+  #withdraw({ secret, locks, value, requester }, step): void {
+    const withdrawal = { secret, locks, value: textOf(value), requester };
+    const [lockRequest, hadEnded] = [findBySecret(this.#locks.lockRequests, secret), this.hasRequestEnded(secret)];
+    const result = this.#locks.withdraw(withdrawal, step);
+    this.#leases.noteAnswer(withdrawal, result);
+    if (result === "key-reused") this.run.hit("a withdrawal has other locks, or another caller");
+    else if (result) this.run.hit(`a withdrawal ends ${lockRequest!.isLease ? "a lease" : "a wait"}`);
+    else this.run.hit(hadEnded ? "a withdrawal follows the end" : "a withdrawal ends a request that the log lacks");
   }
 
   /** The log answers the request with its lease, if it has one. */
   #noteLease(request: Acquisition | LeaseRequest, step): void {
     const lockRequest = findBySecret(this.#locks.lockRequests, request.secret);
     if (!lockRequest?.isLease || lockRequest.state !== "held") return;
-    request.wasServed = true;
+    request.servedAtMs = this.run.world.nowMs;
     this.#leases.notePromise(lockRequest, step);
   }
 
   #extendLease({ lease: key, ttlMs }, step): void {
+    const isRefresh = () => this.#all.some((each) => each.secret === key.secret && each.mayExtendBy(ttlMs));
+    assert.ok(this.#leases.wasAskedFor({ key, ttlMs }) || isRefresh(), `a client extends a lease by ${ttlMs} ms`);
     const lockRequest = this.#locks.findByKey(key);
     const result = !lockRequest?.isLease ? "lease-ended" : lockRequest.state === "held" ? "held" : "lock-revoked";
     this.#leases.noteAnswer({ key, ttlMs }, result);
     if (result !== "held") return;
-    this.#locks.collect(lockRequest!, step, ttlMs || undefined);
+    this.#locks.extend(lockRequest!, step, ttlMs || undefined);
     this.#leases.notePromise(this.#locks.findByKey(key)!, step);
   }
 
   #releaseLease(key, step): void {
     const lockRequest = this.#locks.findByKey(key);
     this.#leases.noteAnswer({ key }, lockRequest !== undefined);
-    if (lockRequest !== undefined) this.#locks.withdraw(lockRequest, step);
+    if (lockRequest !== undefined) this.#locks.releaseLease(lockRequest, step);
     else if (findBySecret(this.#locks.lockRequests, key.secret))
       this.run.hit("an old or wrong id has the secret of a lock request");
     if (key.sequence !== 0 || lockRequest === undefined) return;
@@ -421,6 +490,9 @@ class LocksModel {
     if (this.#locks.lockRequests.some((lockRequest) => lockRequest.session === session && holds(lockRequest)))
       this.run.hit("a session ends while it holds a lock");
     this.#endRevisions.set(session, step.revision);
+    const shared = this.#locks.lockRequests.filter(({ copies, state }) => copies.length > 1 && state !== "lost");
+    if (shared.flatMap(waitingCopiesOf).some((copy) => copy.session === session))
+      this.run.hit("one of several copies loses its session");
     this.#locks.endSession(session, step);
   }
 
@@ -435,6 +507,12 @@ class LocksModel {
   #find(session: number, claim: number): Acquisition | LeaseRequest | undefined {
     const candidates = [...this.#requests.values()].map((requests) => requests[claim - 1]);
     return candidates.find((each) => each?.session === session);
+  }
+
+  /** No two requests have the same value and the same number. */
+  #findByValue(value: string, claim: number): Acquisition | LeaseRequest | undefined {
+    const candidates = [...this.#requests.values()].map((requests) => requests[claim - 1]);
+    return candidates.find((each) => each?.wish.value === value);
   }
 
   // ── the commands ──
@@ -804,30 +882,42 @@ class LocksModel {
   }
 
   /** After `waitMs`, the caller goes on while it waits. */
-  async #startLease(caller: Caller, names: string[], { isRepeatable, ...options }, waitMs = 6): Promise<LeaseRequest> {
-    if (isRepeatable)
-      options.requestId = createHash("sha256")
-        .update(`${++this.#count}`)
-        .digest("hex")
-        .slice(0, 32);
-    const request = new LeaseRequest(this, this.#leases, caller, names, {
-      ...options,
-      value: this.#uniqueText(caller),
-    });
-    this.#requests.getOrInsert(caller, []).push(request);
-    if (isRepeatable) this.#repeatable.set(request.secret!, { names, options });
+  async #startLease(caller: Caller, names: string[], drawn, waitMs = 6): Promise<LeaseRequest> {
+    const request = this.#beginLease(caller, names, this.#prepareLease(caller, names, drawn));
     for (let ms = 0; ms < waitMs && !request.isOver; ms += 2) await caller.sleep(2);
     return request;
   }
 
-  /** Uses a recent lease of any caller. It may have ended, and its `requestId` may have made another. */
-  async useLease(caller: Caller, back: number, [use, pauseMs, forgery, ttlMs]): Promise<void> {
+  /** Returns the options that all copies of the request share. */
+  #prepareLease(caller: Caller, names: string[], { isRepeatable, hasOwner, ...options }) {
+    if (hasOwner) options.owner = this.#uniqueText(caller);
+    if (isRepeatable) options.requestId = requestIdOf(++this.#count);
+    if (isRepeatable) this.#repeatable.push({ names, options });
+    return options;
+  }
+
+  #beginLease(caller: Caller, names: string[], options): LeaseRequest {
+    // The copies of a request may share their value. A call that is aborted at once only uses up a number.
+    while (this.#findByValue(options.owner, (this.#requests.get(caller)?.length ?? 0) + 1) !== undefined)
+      this.#acquirePlainly(caller, names[0]!, { abortsAt: "start" });
+    const request = new LeaseRequest(this, this.#leases, caller, names, {
+      ...options,
+      isOld: this.#oldClients.has(caller),
+      ...(options.tokenName !== undefined && { defaultValue: this.#uniqueText(caller) }),
+    });
+    this.#requests.getOrInsert(caller, []).push(request);
+    return request;
+  }
+
+  /** Uses a recent lease or `requestId` of any caller. It may have ended. */
+  async useLease(caller: Caller, back: number, [use, pauseMs, forgery, ttlMs, variant = "same"]): Promise<void> {
     await caller.sleep(pauseMs);
-    if (use.startsWith("repeat")) {
-      const first = [...this.#repeatable.values()].at(-1 - back);
-      const changes = { abortsAt: undefined, ...(use === "repeat otherwise" && { ttlMs: ttlMs ?? 200 }) };
-      if (first !== undefined) await this.lease(caller, first.names, { ...first.options, ...changes });
-      return;
+    if (use === "repeat" || use === "withdraw") {
+      const first = this.#repeatable.at(-1 - back);
+      if (first === undefined) return;
+      const { names, options } = VARIANTS[variant](first);
+      if (use === "withdraw") return this.#unlessExcused(caller, () => this.#leases.withdraw(caller, names, options));
+      return this.lease(caller, names, { ...options, abortsAt: undefined, declinesAfterMs: undefined });
     }
     const id = this.#leases.ids.at(-1 - back);
     if (id === undefined) return;
@@ -846,17 +936,22 @@ class LocksModel {
   }
 
   /**
-   * Each id has the secret of a living lock request, or all but the secret. The last one is that of an earlier request.
+   * Each id has the secret of a living lock request, or all but the secret. The last one is that of an earlier request,
+   * whose secret only an old client can use again.
    */
   async useWrongIds(caller: Caller, names: string[], extendsLease: boolean): Promise<void> {
     const options = { ttlMs: 900, timeoutMs: 200, isRepeatable: true };
     const use = extendsLease ? "extend" : "release";
     await caller.shield(async () => {
-      const { lease } = await this.#startLease(this.#witness, names, options, 200);
+      const old = await this.#connectGuest(true);
+      const first = this.#prepareLease(old, names, options);
+      const request = this.#beginLease(old, names, first);
+      while (!request.isOver) await old.sleep(2);
+      const { lease } = request;
       if (lease === null) return;
       for (const forgery of ["revision", "secret", "names"]) await this.#leases[use](this.#witness, lease.id, forgery);
       await this.#leases.release(this.#witness, lease.id, "none");
-      await this.useLease(this.#witness, 0, ["repeat", 0]);
+      await this.lease(old, names, first);
       await this.#leases[use](this.#witness, lease.id, "none");
       await this.describe(this.#witness, names[0]!, {});
     });
@@ -875,6 +970,28 @@ class LocksModel {
       if (fate === "freezes") await this.freeze(waiter, 400, false);
       await this.describe(this.#witness, "l/0", {});
     });
+  }
+
+  /** Several processes send copies of one request, which may have to wait. They end in all ways, in any order. */
+  async sendCopies(caller: Caller, drawn, isBehindHolder: boolean, events): Promise<void> {
+    const name = `l/copied/${++this.#count}`;
+    const wish = { ...drawn, isRepeatable: true, abortsAt: undefined, declinesAfterMs: undefined };
+    const copies = new Copies(this, this.#leases, this.#witness, name, this.#prepareLease(caller, [name], wish), {
+      beginLease: (...all) => this.#beginLease(...all),
+      connectGuest: (isOld) => this.#connectGuest(isOld),
+      kill: (guest) => this.#kill(guest),
+      hold: (holdMs) => this.#acquirePlainly(this.#witness, name, { holdMs }),
+      force: (now) => this.forceRelease(this.#witness, name, { now }),
+      describe: () => this.describe(this.#witness, name, {}),
+    });
+    await caller.shield(() => copies.play(isBehindHolder, events));
+  }
+
+  /** The drift during the wait would cost more than a tenth of the lease, or a little less. */
+  async leaseAfterLongWait(caller: Caller, options, ttlMs: number, waitMs: number): Promise<void> {
+    await this.#start(caller, "acquire", ["l/slow"], { holdMs: waitMs, timeoutMs: 0, valueLength: 0 }, true);
+    await this.lease(caller, ["l/slow"], { ...options, ttlMs, timeoutMs: 0, ifAvailable: false, abortsAt: undefined });
+    await caller.sleep(waitMs + 20);
   }
 
   /** The reply with a lease is slow or lost. */
@@ -897,8 +1014,9 @@ class LocksModel {
     });
   }
 
-  async #connectGuest(): Promise<Caller> {
+  async #connectGuest(isOld = false): Promise<Caller> {
     const guest = new Caller(this.run.connect());
+    if (isOld) this.#oldClients.set(guest, oldLockClientOf(guest));
     this.patience.guests.add(guest);
     await guest.client.client.session({ timeoutMs: 0 });
     return guest;
@@ -974,6 +1092,10 @@ class LocksModel {
   }
 }
 
+const copiesAtFreeLock = (...events: string[]) =>
+  ["sendCopies", { ttlMs: 300, delayMs: 0, timeoutMs: 0 }, false, events.map((event) => [event, 10])] as const;
+const copiesBehindHolder = (...events: string[]) => copiesAtFreeLock(...events).with(2, true);
+
 testModel("locks and elections agree with a list of lock requests", {
   runs: 1,
   small: { runs: 40, quickRuns: 6 },
@@ -1001,7 +1123,21 @@ testModel("locks and elections agree with a list of lock requests", {
     "a lease is released by force",
     "a waiter collects its lease",
     "a repetition gets the lease of another",
-    "a repetition gets the place of another",
+    "a repetition has other terms, or another caller",
+    "a repetition displaces a copy",
+    "copies wait side by side",
+    "copies with and without a requester meet",
+    "a copy gives up, and another stays",
+    "one of several copies loses its session",
+    "a lease is given back",
+    "a recipient leaves a lease that another copy keeps",
+    "a late copy meets a tombstone",
+    "a withdrawal ends a wait",
+    "a withdrawal ends a lease",
+    "a withdrawal ends a request that the log lacks",
+    "a withdrawal follows the end",
+    "a withdrawal has other locks, or another caller",
+    "a long wait needs an allowance for drift",
     "an old or wrong id has the secret of a lock request",
     "the outcome of a request for a lease is unknown",
   ],
@@ -1036,9 +1172,57 @@ testModel("locks and elections agree with a list of lock requests", {
       ],
     },
     "a waiter for a lease dies": { commands: [["leaseBehindHolder", { ttlMs: 2_500 }, "dies", false]] },
-    "a repetition takes the place of a waiter that gives up": {
+    "a repetition keeps the place of a waiter that gives up": {
       commands: [["leaseBehindHolder", { ttlMs: 300 }, "gives up", true]],
     },
+    "copies wait side by side, and leave alone": {
+      commands: [
+        copiesBehindHolder("copy", "copy", "last gives up", "hasty copy", "old copy", "guest dies", "grant"),
+        copiesBehindHolder("copy", "first gives up", "grant", "copy"),
+        copiesBehindHolder("copy", "many copies", "grant"),
+      ],
+    },
+    "recipients give a lease back": {
+      commands: [
+        copiesAtFreeLock("declining copy", "copy", "declining copy", "guest dies", "declining copy"),
+        copiesBehindHolder("declining copy", "declining copy", "grant", "copy"),
+        copiesAtFreeLock("copy", "many declining copies"),
+      ],
+    },
+    "a request is withdrawn before, during and after its lease": {
+      commands: [
+        copiesAtFreeLock("withdraw", "copy", "old copy"),
+        copiesBehindHolder("copy", "copy", "withdraw", "grant", "copy"),
+        copiesAtFreeLock("copy", "withdraw", "withdraw", "copy"),
+      ],
+    },
+    "copies come late after each kind of end": {
+      commands: [
+        ...["release", "expire", "revoke", "force now"].map((end) => copiesAtFreeLock("copy", end, "copy", "old copy")),
+        copiesAtFreeLock("copy", "revoke", "expire", "copy"),
+        copiesBehindHolder("busy copy", "grant", "copy"),
+      ],
+    },
+    "other callers know a requestId": {
+      commands: [false, true].map((hasOwner) => [
+        "sendCopies",
+        { ttlMs: 900, timeoutMs: 0, hasOwner, tokenName: "billing" },
+        hasOwner,
+        [
+          ["copy", 10],
+          ...Object.keys(VARIANTS)
+            .flatMap((variant) => ["copy", "withdraw"].map((event) => [event, 10, variant]))
+            .reverse(),
+        ],
+      ]),
+    },
+    "a secret is used again without a requester": {
+      commands: [
+        copiesAtFreeLock("old copy", "release", "old copy", "declining copy", "release", "old copy"),
+        copiesBehindHolder("old copy", "old copy", "copy", "grant"),
+      ],
+    },
+    "a short lease follows a long wait": { commands: [["leaseAfterLongWait", {}, 300, 900]] },
     "the reply with a lease is slow": { commands: [["leaseAndCutOff", "l/a", { ttlMs: 900 }, "both", 300, 600]] },
     "a request with a requestId ends before its reply": {
       commands: [["leaseAndCutOff", "l/a", { ttlMs: 2_500, timeoutMs: 200, isRepeatable: true }, "both", 300, 600]],

@@ -5,7 +5,7 @@ import { want } from "../log-of-one.ts";
 
 const locks = ["a", "b", "c"];
 const modes: readonly LockMode[] = ["exclusive", "shared", "permits"];
-const secrets = ["a", "b"].map((digit) => digit.repeat(32));
+const secrets = ["a1", "a2", "b1", "b2"].map((digits) => digits.repeat(16));
 
 function below(random: () => number, end: number): number {
   return Math.floor(random() * end);
@@ -15,10 +15,12 @@ function command(random: () => number): LockShape["command"] {
   const claim = 1 + below(random, 3);
   const token = 1 + below(random, 60);
   const value = new Uint8Array(below(random, 3)).fill(below(random, 256));
-  const secret = secrets[below(random, 2)]!;
-  // Each secret has its own lock, so that a repetition and an id often match.
+  const secret = secrets[below(random, secrets.length)]!;
+  // Each secret always has the same lock, so that a repetition and an id often match.
   const lease = { sequence: 0, secret, locks: [secret[0]!] };
-  switch (below(random, 14)) {
+  const requester = { tokenName: random() < 0.1 ? "other" : "", hasOwner: secret === secrets[0] };
+  const owner = Uint8Array.of(random() < 0.1 ? 1 : 0);
+  switch (below(random, 21)) {
     case 0:
       return { kind: "cancel", claim };
     case 1:
@@ -36,9 +38,20 @@ function command(random: () => number): LockShape["command"] {
     case 7:
       return { kind: "release-lease", lease };
     case 8:
-    case 9: {
+      return { kind: "withdraw", secret, locks: lease.locks, value: owner, requester };
+    case 9:
+      return { kind: "dequeue", claims: [claim, 1 + below(random, 3)] };
+    case 10:
+      return { kind: "cancel", claim };
+    case 11:
+    case 12:
+    case 13:
+    case 14:
+    case 15:
+    case 16: {
       const terms = { wants: lease.locks.map((lock) => want(lock)), wait: true, delayMs: 50, sessionTtlMs: 100 };
-      return { kind: "acquire", claim, ...terms, value, deadline: { ttlMs: 300, secret } };
+      const copy = { kind: "acquire", claim, ...terms, value: owner, deadline: { ttlMs: 300, secret } } as const;
+      return random() < 0.3 ? copy : { ...copy, requester };
     }
     default: {
       const wants = locks

@@ -36,6 +36,9 @@ export interface Context {
   readonly limits: Limits;
   /** All states of the locks so far, each with the time of the world at which it began. */
   readonly states: readonly { readonly lockRequests: LockRequests; readonly atMs: number }[];
+  /** Whether the request with this secret has left a tombstone. */
+  hasRequestEnded(secret: string | undefined): boolean;
+  hasSessionEnded(session: number): boolean;
   /** @param isSecond - whether to take another lock client of the same session. */
   lockOf(caller: Caller, isSecond?: boolean): LockClient;
   /** Whether the caller's machine has slept, or its wall clock was set, lately. Its timers may then be late. */

@@ -1,10 +1,12 @@
-/** Judges the calls for leases: `lease`, `extend` and `release` (lock rules 7, 9 and 10). */
+/** Judges the calls for leases: `lease`, `extend`, `release` and `withdraw` (lock rules 7, 9, 10 and 12 to 15). */
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import { decodeLeaseId, encodeLeaseId, type Lease } from "@quorate/lock";
+import { decodeLeaseId, encodeLeaseId, type Lease, RELAY } from "@quorate/lock";
+import { localLeaseMs } from "@quorate/machine";
 import type { Caller } from "../harness/run.ts";
 import type { Context } from "./acquisition.ts";
 import {
+  type Copy,
   type LockRequest,
   type LockRequests,
   findBySecret,
@@ -13,6 +15,7 @@ import {
   type Outcome,
   type Step,
   type Wish,
+  type Withdrawal,
   wishOf,
 } from "./plain-locks.ts";
 
@@ -20,6 +23,14 @@ import {
 const RELIABLE_SHARE = 0.98 / 1.02;
 /** Without faults, a call takes at most this much of the time of its lease. */
 const TRANSIT_MS = 100;
+/** The share of a wait by which a lease must be longer, so that its holder loses nothing to drift (lock rule 15). */
+const ALLOWANCE_SHARE = 1 / RELIABLE_SHARE - 1;
+/** Without that allowance, the drift during a wait may cost this share of the time to live. */
+const DRIFT_SHARE_MAX = 1 / 10;
+/** The client rounds the allowance and `validMs` down. */
+const ROUNDING_MS = 2;
+
+const bytesOf = (text: string) => new TextEncoder().encode(text);
 
 /** How a caller gets an id wrong. */
 export const FORGERIES = {
@@ -30,9 +41,9 @@ export const FORGERIES = {
 };
 type Forgery = keyof typeof FORGERIES;
 
-/** What the log has answered to an `extend` or a `release`. */
+/** What the log has answered to an `extend`, a `release` or a `withdraw`. */
 interface Answer {
-  readonly command: { readonly key: LeaseKey; readonly ttlMs?: number };
+  readonly command: { readonly key: LeaseKey; readonly ttlMs?: number } | Withdrawal;
   readonly result: string | boolean;
 }
 
@@ -45,6 +56,8 @@ export class Leases {
   readonly #times = new Map<number, { token: number; promisedUntilMs: number; reliedUntilMs: number; hasExpired? }>();
   /** Those that no call has got yet. */
   readonly #answers = new Set<Answer>();
+  /** What the calls of `extend` have asked for. */
+  readonly #extensions: Answer["command"][] = [];
 
   constructor(context: Context) {
     this.#context = context;
@@ -68,8 +81,21 @@ export class Leases {
     run.hit("a lease expires");
   }
 
-  /** @param leastMs - the time to live that the caller has asked for. */
-  judge(caller: Caller, lease: Lease, calledMs: number, leastMs: number): void {
+  /** The lease has left the log with its last copy. */
+  noteAbandoned({ sequence, names }: LockRequest): void {
+    const { reliedUntilMs } = this.#times.get(sequence)!;
+    assert.equal(reliedUntilMs, 0, `the lease of ${names.join()} is given back, but a caller has got it`);
+  }
+
+  wasAskedFor(extension: Answer["command"]): boolean {
+    return this.#extensions.some((each) => isDeepStrictEqual(each, extension));
+  }
+
+  /**
+   * @param leastMs - the time to live that the caller has asked for.
+   * @param isPassedOn - false if the caller will give the lease back, and does not rely on it.
+   */
+  judge(caller: Caller, lease: Lease, calledMs: number, leastMs: number, isPassedOn = true): void {
     const { run, patience } = this.#context;
     const { sequence, locks } = decodeLeaseId(lease.id);
     const times = this.#times.get(sequence) ?? assert.fail(`the log has no lease ${sequence}`);
@@ -78,11 +104,11 @@ export class Leases {
     const untilMs = Math.max(remainingMs > 0 ? run.world.nowMs + remainingMs : 0, calledMs + lease.validMs);
     const excessMs = untilMs - times.promisedUntilMs;
     assert.ok(excessMs <= 0.001, `${caller.client.owner} relies on ${locks.join()} for ${excessMs} ms too long`);
-    times.reliedUntilMs = Math.max(times.reliedUntilMs, untilMs);
-    if (!this.ids.includes(lease.id)) this.ids.push(lease.id);
+    if (isPassedOn) times.reliedUntilMs = Math.max(times.reliedUntilMs, untilMs);
+    if (isPassedOn && !this.ids.includes(lease.id)) this.ids.push(lease.id);
     if (patience.wasTroubled(caller.client, calledMs) || this.#context.isExcused(caller)) return;
     const validLeftMs = calledMs + lease.validMs - run.world.nowMs;
-    const waitDriftMs = (run.world.nowMs - calledMs) * (1 - RELIABLE_SHARE);
+    const waitDriftMs = Math.min((run.world.nowMs - calledMs) * (1 - RELIABLE_SHARE), leastMs * DRIFT_SHARE_MAX);
     const shortestMs = Math.min(remainingMs, validLeftMs + waitDriftMs);
     assert.ok(shortestMs > leastMs / 2 - TRANSIT_MS, `a lease of ${leastMs} ms has only ${shortestMs} ms`);
   }
@@ -90,6 +116,7 @@ export class Leases {
   async extend(caller: Caller, id: string, forgery: Forgery, ttlMs: number | undefined): Promise<void> {
     const key = FORGERIES[forgery](decodeLeaseId(id));
     const calledMs = this.#context.run.world.nowMs;
+    this.#extensions.push({ key, ttlMs: ttlMs ?? 0 });
     const extending = this.#context.lockOf(caller).extend(encodeLeaseId(key), ttlMs === undefined ? {} : { ttlMs });
     const [{ value, reason }] = await Promise.allSettled([extending]);
     if (reason !== undefined && reason.code !== "LOCK_LOST") throw reason;
@@ -100,6 +127,19 @@ export class Leases {
   async release(caller: Caller, id: string, forgery: Forgery): Promise<void> {
     const key = FORGERIES[forgery](decodeLeaseId(id));
     this.#takeAnswer({ key }, await this.#context.lockOf(caller).release(encodeLeaseId(key)));
+  }
+
+  async withdraw(caller: Caller, names: string[], { requestId, owner, tokenName }): Promise<void> {
+    const options = {
+      requestId,
+      ...(owner !== undefined && { value: bytesOf(owner) }),
+      ...(tokenName !== undefined && { [RELAY]: { tokenName } }),
+    };
+    const [{ value, reason }] = await Promise.allSettled([this.#context.lockOf(caller).withdraw(names, options)]);
+    if (reason !== undefined && reason.code !== "REFUSED") throw reason;
+    const requester = { tokenName: tokenName ?? "", hasOwner: owner !== undefined };
+    const withdrawal = { secret: requestId, locks: names.toSorted(), value: owner ?? "", requester };
+    this.#takeAnswer(withdrawal, reason?.reason ?? value);
   }
 
   #takeAnswer(command: Answer["command"], result: Answer["result"]): void {
@@ -120,10 +160,16 @@ export class LeaseRequest {
   secret: string | undefined;
   outcome: Outcome | null = null;
   session = 0;
-  /** Its lock request, while that belongs to its session. */
+  /** The lock request in which this copy waits, or whose grant it has not collected yet. */
   lockRequest: LockRequest | undefined;
-  /** Whether the log has answered one of its commands with a lease that is held. */
-  wasServed = false;
+  /** The lease that lists this copy as a recipient. */
+  received: LockRequest | undefined;
+  /** When the log has answered one of its commands with a lease that is held. */
+  servedAtMs: number | null = null;
+  /** Whether its own command has taken this copy out of the log. */
+  wasWithdrawn = false;
+  /** Whether a later copy has ended its wait. */
+  wasDisplaced = false;
   lease: Lease | null = null;
   isOver = false;
   withdrawsAtMs = Infinity;
@@ -134,12 +180,23 @@ export class LeaseRequest {
   readonly #firstState: number;
   readonly #abort = new AbortController();
 
-  constructor(context: Context, leases: Leases, caller: Caller, names: string[], { abortsAt, ...options }) {
+  /**
+   * @param options - those of `lease`, and:
+   * - `owner`: the value that the caller has chosen. Otherwise it is `defaultValue`, or the client's.
+   * - `tokenName`: the client acts as a node does for an HTTP caller with this token.
+   * - `declinesAfterMs`: that HTTP caller has gone, so the node gives the lease back.
+   * - `isOld`: the client sends no requester.
+   */
+  constructor(context: Context, leases: Leases, caller: Caller, names: string[], { abortsAt, isOld, ...options }) {
     const { nowMs } = context.run.world;
+    const { owner, defaultValue, tokenName = "", requestId } = options;
     this.#context = context;
     this.#leases = leases;
     this.caller = caller;
-    this.wish = wishOf(names, options, caller.client.owner);
+    this.wish = {
+      ...wishOf(names, options, owner ?? defaultValue ?? caller.client.owner),
+      ...(requestId !== undefined && !isOld && { requester: { tokenName, hasOwner: owner !== undefined } }),
+    };
     this.mayWait = options.ifAvailable !== true;
     this.what = `lease of ${names.join()} by ${caller.client.owner} at ${nowMs}`;
     this.isRepeatable = options.requestId !== undefined;
@@ -175,37 +232,86 @@ export class LeaseRequest {
     return { ttlMs: this.wish.ttlMs!, secret };
   }
 
-  follow(_lockRequests: LockRequests, lockRequest: LockRequest | undefined): void {
-    if (holds(lockRequest) && !holds(this.lockRequest))
-      this.#expect(
-        "the collection of its grant",
-        () => !holds(this.lockRequest) || this.#context.isExcused(this.caller),
-      );
-    this.lockRequest = lockRequest;
+  /** Whether this call may ask the log for such an extension of its new lease (lock rules 3 and 15). */
+  mayExtendBy(ttlMs: number): boolean {
+    const allowanceMs = (this.#context.run.world.nowMs - this.#beganMs) * ALLOWANCE_SHARE;
+    return this.servedAtMs !== null && ttlMs >= this.wish.ttlMs! && ttlMs <= this.wish.ttlMs! + allowanceMs + 0.001;
   }
 
-  async #call(names: string[], { value, ...options }): Promise<void> {
+  /** The log has applied its `acquire`, and has not listed it. */
+  noteRefusal(): void {
+    this.#expect("the news of its refusal", () => this.isOver || this.outcome === "made");
+  }
+
+  /** Called after each step of the model, with the lock request that lists this copy. */
+  follow(_lockRequests: LockRequests, listing: LockRequest | undefined, copy?: Copy): void {
+    const before = this.lockRequest;
+    const living = listing?.state === "lost" ? undefined : listing;
+    [this.lockRequest, this.received] = copy?.isRecipient ? [undefined, living] : [living, undefined];
+    const isExcused = () => this.#context.isExcused(this.caller);
+    if (holds(this.lockRequest) && !holds(before))
+      this.#expect("the collection of its grant", () => !holds(this.lockRequest) || isExcused());
+    if (before !== undefined && this.lockRequest === undefined && !this.wasWithdrawn)
+      this.#expect("the end of its wait", () => this.isOver || this.lockRequest !== undefined || isExcused());
+  }
+
+  async #call(names: string[], { owner, defaultValue, tokenName, declinesAfterMs, ...options }): Promise<void> {
     const { run, states, patience } = this.#context;
-    const given = { ...options, signal: this.#abort.signal, ...(value && { value: new TextEncoder().encode(value) }) };
+    let decline: (() => Promise<void>) | undefined;
+    const onLease = (given) => (decline = given);
+    const given = {
+      ...options,
+      signal: this.#abort.signal,
+      ...(owner !== undefined && { value: bytesOf(owner) }),
+      ...(tokenName !== undefined && { [RELAY]: { tokenName, defaultValue: bytesOf(defaultValue), onLease } }),
+    };
     const [{ value: lease, reason }] = await Promise.allSettled([
       this.#context.lockOf(this.caller).lease(names, given),
     ]);
     if (lease !== undefined) {
-      this.lease = lease;
-      assert.ok(this.wasServed, `${this.what} returns a lease that the log has not given to it`);
+      const declines = tokenName !== undefined && declinesAfterMs !== undefined;
+      assert.notEqual(this.servedAtMs, null, `${this.what} returns a lease that the log has not given to it`);
       assert.deepEqual([lease.names, decodeLeaseId(lease.id).secret], [this.wish.names, this.secret]);
-      return this.#leases.judge(this.caller, lease, this.#beganMs, options.ttlMs);
+      this.#leases.judge(this.caller, lease, this.#beganMs, options.ttlMs, !declines);
+      this.#judgeAllowance(lease);
+      if (declines) run.spawn(this.caller.sleep(declinesAfterMs).then(() => (this.#expectToLeave(), decline!())));
+      else this.lease = lease;
+      return;
     }
     if (!this.#explains(reason)) throw reason;
-    this.withdrawsAtMs = run.world.nowMs;
-    const findLeft = () =>
-      this.isRepeatable ? this.lockRequest : findBySecret(states.at(-1)!.lockRequests, this.secret);
-    const isGone = () => [undefined, "lost"].includes(findLeft()?.state) || this.#context.isExcused(this.caller);
-    patience.keep(this.caller.client, `${this.what} leaves the log`, isGone);
+    assert.equal(decline, undefined, `${this.what} fails after it has announced a lease`);
+    this.#expectToLeave();
     if (reason.outcome === "unknown") return run.hit("the outcome of a request for a lease is unknown");
     if (reason.code === "LOCK_LOST") return;
-    const hasLease = () => (this.isRepeatable ? this.wasServed : findLeft()?.isLease);
+    const hasLease = () =>
+      this.isRepeatable ? this.servedAtMs !== null : findBySecret(states.at(-1)!.lockRequests, this.secret)?.isLease;
     patience.keep(null, `${this.what} is not-applied, and leaves no lease`, () => !hasLease());
+  }
+
+  /** The caller has no lease. A recipient whose session has ended can no longer say so. */
+  #expectToLeave(): void {
+    const context = this.#context;
+    this.withdrawsAtMs = context.run.world.nowMs;
+    const isGone = () =>
+      this.isRepeatable
+        ? (this.lockRequest ?? this.received) === undefined || context.hasSessionEnded(this.session)
+        : findBySecret(context.states.at(-1)!.lockRequests, this.secret) === undefined;
+    context.patience.keep(
+      this.caller.client,
+      `${this.what} leaves the log`,
+      () => isGone() || context.isExcused(this.caller),
+    );
+  }
+
+  /** After a long wait, the caller gets a whole lease, as if it had asked only when the log served it (lock rule 15). */
+  #judgeAllowance({ validMs }: Lease): void {
+    const { run, patience } = this.#context;
+    const [waitMs, ttlMs] = [this.servedAtMs! - this.#beganMs, this.wish.ttlMs!];
+    if (waitMs * (1 - RELIABLE_SHARE) <= ttlMs * DRIFT_SHARE_MAX + ROUNDING_MS) return;
+    if (patience.wasTroubled(this.caller.client, this.#beganMs) || this.#context.isExcused(this.caller)) return;
+    run.hit("a long wait needs an allowance for drift");
+    const leftMs = validMs - waitMs;
+    assert.ok(leftMs >= localLeaseMs(ttlMs) - ROUNDING_MS, `${this.what} has only ${leftMs} ms after its wait`);
   }
 
   #explains({ code, reason, detail, cause }): boolean {
@@ -218,11 +324,15 @@ export class LeaseRequest {
       return cause?.code === "OVERLOADED" ? this.isPastHalfTime : run.world.nowMs >= this.#deadlineMs - 0.001;
     }
     if (code !== "LOCK_LOST") return (code === "SESSION_ENDED" || code === "CLOSED") && isExcused;
+    if (this.outcome === "ended") return reason === "lease-ended";
+    if (this.outcome !== "made") return false;
+    if (this.wasDisplaced) return true;
     const past = states.slice(this.#firstState).map(({ lockRequests }) => findBySecret(lockRequests, this.secret));
+    const wasRevoked = past.some((lockRequest) => lockRequest?.state === "revoked");
+    if (this.wish.requester !== undefined)
+      return reason === "lease-ended" ? this.#context.hasRequestEnded(this.secret) : wasRevoked;
     const hasEnded = past.some((lockRequest, index) => index > 0 && past[index - 1] && lockRequest === undefined);
-    if (reason === "lease-ended") return hasEnded;
-    const hasPassedOn = this.isRepeatable && this.lockRequest === undefined;
-    return hasEnded || hasPassedOn || isExcused || past.some((lockRequest) => lockRequest?.state === "revoked");
+    return hasEnded || (reason !== "lease-ended" && (wasRevoked || isExcused));
   }
 
   #expect(what: string, isMet: () => unknown, extraMs = 0): void {

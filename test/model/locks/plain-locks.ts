@@ -3,9 +3,11 @@
  * step.
  */
 
-import { LEASE_REQUEST_NUMBER } from "@quorate/lock";
+import { isDeepStrictEqual } from "node:util";
+import { LEASE_REQUEST_NUMBER, type Requester } from "@quorate/lock";
 
 export const SESSION_TTL_MS = 1_500;
+export const COPIES_MAX = 16;
 
 export interface Step {
   readonly revision: number;
@@ -24,6 +26,22 @@ export interface Wish {
   /** Only a request for a lease has it. */
   readonly ttlMs?: number;
   readonly deadline?: { readonly ttlMs: number; readonly secret: string };
+  /** Rules 12 to 14 apply only with it. */
+  readonly requester?: Requester;
+}
+
+/** One `acquire`. */
+export interface Copy {
+  readonly session: number;
+  readonly claim: number;
+  readonly isRecipient?: true;
+}
+
+export interface Withdrawal {
+  readonly secret: string;
+  readonly locks: readonly string[];
+  readonly value: string;
+  readonly requester: Requester;
 }
 
 export interface LeaseKey {
@@ -36,6 +54,11 @@ export interface LockRequest extends Wish {
   /** The revision that has created it. */
   readonly sequence: number;
   readonly isLease?: true;
+  /** Oldest first. Without a requester, a lock request has one copy, and a lease has none. */
+  readonly copies: readonly Copy[];
+  /** Somebody who is not among `copies` may have the lease, so nobody can give it back. */
+  readonly hasUnknownHolder?: true;
+  /** Queries show these two. Unless it is a lease, they are those of the oldest copy. */
   readonly session: number;
   readonly claim: number;
   readonly state: "queued" | "held" | "revoked" | "lost";
@@ -51,6 +74,7 @@ export type LockRequests = readonly LockRequest[];
 export type Outcome =
   | "made"
   | "busy"
+  | "ended"
   | "permits-differ"
   | "secret-in-use"
   | `${"waiters" | "claims-per-session" | "locks" | "leases"}-max`;
@@ -79,7 +103,18 @@ export function limitsOf(low: Readonly<Record<string, number>>): Limits {
 }
 
 export const DESCRIBED_VALUE_LENGTH = 256;
-const UNSHOWN = ["names", "permitsMax", "delayMs", "valueRevision", "sequence", "ttlMs", "deadline"];
+const UNSHOWN = [
+  "names",
+  "permitsMax",
+  "delayMs",
+  "valueRevision",
+  "sequence",
+  "ttlMs",
+  "deadline",
+  "requester",
+  "copies",
+  "hasUnknownHolder",
+];
 
 export function wishOf(names: readonly string[], options, owner: string): Wish {
   const { mode, shared = mode === "shared", permits, delayMs = 1_000, value = owner, ttlMs } = options;
@@ -100,6 +135,16 @@ export const findBySecret = (lockRequests: LockRequests, secret?: string) =>
   lockRequests.find((lockRequest) => hasSecret(lockRequest) && lockRequest.deadline!.secret === secret);
 const termsOf = ({ names, mode, permits, permitsMax, delayMs, deadline }: Wish) =>
   JSON.stringify([names, mode, permits, permitsMax, delayMs, deadline]);
+
+/** Rule 13. A lock request without a requester has only its value to compare. */
+function belongsTo(lockRequest: LockRequest, requester: Requester, value: string): boolean {
+  if (lockRequest.requester !== undefined && !isDeepStrictEqual(lockRequest.requester, requester)) return false;
+  return !requester.hasOwner || lockRequest.value === value;
+}
+
+export const isCopy = (copy: Copy, session: number, claim: number): boolean =>
+  copy.session === session && copy.claim === claim;
+export const waitingCopiesOf = ({ copies }: LockRequest) => copies.filter(({ isRecipient }) => !isRecipient);
 
 export const holds = (lockRequest?: LockRequest): boolean =>
   lockRequest?.state === "held" || lockRequest?.state === "revoked";
@@ -132,6 +177,8 @@ export function isDelayed(lockRequests: LockRequests, lockRequest: LockRequest):
 export class PlainLocks {
   lockRequests: LockRequests = [];
   readonly audit: unknown[] = [];
+  /** The secrets of the requests that have ended. No program lasts long enough for the log to forget one. */
+  readonly tombstones = new Set<string | undefined>();
   /** What the metrics must say. */
   readonly counts = { granted: 0, abandoned: 0, waitedMs: 0, forced: 0, ended: 0, busyTries: 0 };
   readonly limits: Limits;
@@ -144,6 +191,7 @@ export class PlainLocks {
     const { lockRequests, limits } = this;
     const first = findBySecret(lockRequests, wish.deadline?.secret);
     if (first !== undefined) return this.#repeat(first, wish, session, number, mayWait, step);
+    if (this.tombstones.has(wish.deadline?.secret)) return "ended";
     if (this.#isFull(session)) return "claims-per-session-max";
     const leased = [...lockRequests.filter(hasSecret), wish].flatMap(({ names }) => names);
     if (wish.deadline?.secret && leased.length > limits.leasesMax) return "leases-max";
@@ -158,6 +206,7 @@ export class PlainLocks {
       sequence: step.revision,
       session,
       claim: number,
+      copies: [{ session, claim: number }],
       state: "queued",
       token: 0,
       ...times,
@@ -171,37 +220,58 @@ export class PlainLocks {
       return "waiters-max";
     this.lockRequests = [...this.lockRequests, lockRequest];
     this.grant(step);
-    this.collect(this.lockRequests.at(-1)!, step);
+    this.collect(this.lockRequests.at(-1)!, session, number, step);
     return "made";
   }
 
-  #repeat(first: LockRequest, wish: Wish, session: number, number: number, mayWait: boolean, step: Step): Outcome {
+  #repeat(first: LockRequest, wish: Wish, session: number, claim: number, mayWait: boolean, step: Step): Outcome {
     if (termsOf(first) !== termsOf(wish)) return "secret-in-use";
-    if (!first.isLease) {
-      if (waits(first) && !mayWait) return "busy";
-      if (this.#isFull(session)) return "claims-per-session-max";
-      this.change(first, { session, claim: number });
+    if (wish.requester !== undefined && !belongsTo(first, wish.requester, wish.value)) return "secret-in-use";
+    if (waits(first) && !mayWait) return "busy";
+    const requester = first.requester ?? wish.requester;
+    if (requester === undefined && first.isLease) {
+      this.extend(first, step);
+      return "made";
     }
-    this.collect(findBySecret(this.lockRequests, wish.deadline!.secret)!, step);
+    if (this.#isFull(session)) return "claims-per-session-max";
+    const recipient = first.copies.find(({ isRecipient }) => isRecipient);
+    const isCrowded = requester === undefined || first.copies.length === COPIES_MAX;
+    const displaced = isCrowded ? (recipient ?? first.copies[0]) : undefined;
+    const copies = [...first.copies.filter((copy) => copy !== displaced), { session, claim }];
+    const joined = this.change(first, { requester, ...(displaced?.isRecipient && { hasUnknownHolder: true }) });
+    this.collect(this.#setCopies(joined, copies), session, claim, step);
     return "made";
   }
 
   #isFull(session: number): boolean {
-    const own = this.lockRequests.filter((each) => each.session === session && each.state !== "lost");
-    return own.length >= this.limits.requestsPerSessionMax;
+    const copies = this.lockRequests.filter(({ state }) => state !== "lost").flatMap(waitingCopiesOf);
+    return copies.filter((copy) => copy.session === session).length >= this.limits.requestsPerSessionMax;
   }
 
-  /** Starts the deadline of a held lock request, or postpones it. */
-  collect(lockRequest: LockRequest, { logTimeMs }: Step, ttlMs = lockRequest.deadline?.ttlMs): void {
-    if (lockRequest.state !== "held" || ttlMs === undefined) return;
-    const sessionTtlMs = Math.max(ttlMs, lockRequest.isLease ? lockRequest.sessionTtlMs : 0);
-    const asLease = hasSecret(lockRequest) && {
-      session: lockRequest.sequence,
-      claim: LEASE_REQUEST_NUMBER,
-      isLease: true,
-      sessionTtlMs,
-    };
-    this.change(lockRequest, { endsAtMs: Math.max(lockRequest.endsAtMs, logTimeMs + ttlMs), ...asLease });
+  #setCopies(lockRequest: LockRequest, copies: readonly Copy[]): LockRequest {
+    const { session, claim } = lockRequest.isLease ? lockRequest : copies[0]!;
+    return this.change(lockRequest, { copies, session, claim });
+  }
+
+  /** Starts the deadline of a held lock request, or postpones it. If it has a secret, this copy gets the lease. */
+  collect(lockRequest: LockRequest, session: number, claim: number, step: Step): void {
+    if (lockRequest.state !== "held" || lockRequest.deadline === undefined) return;
+    if (!hasSecret(lockRequest)) return this.extend(lockRequest, step);
+    const { copies, isLease, requester, sequence } = lockRequest;
+    const lease = this.change(lockRequest, {
+      ...(!isLease && { isLease: true, session: sequence, claim: LEASE_REQUEST_NUMBER, sessionTtlMs: 0 }),
+      ...(requester === undefined
+        ? { copies: [], hasUnknownHolder: true }
+        : { copies: copies.map((copy) => (isCopy(copy, session, claim) ? { ...copy, isRecipient: true } : copy)) }),
+    });
+    this.extend(lease, step);
+  }
+
+  /** A lease shows the longest time to live that it has had as `sessionTtlMs`. */
+  extend(lockRequest: LockRequest, { logTimeMs }: Step, ttlMs = lockRequest.deadline!.ttlMs): void {
+    if (lockRequest.state !== "held") return;
+    const sessionTtlMs = Math.max(lockRequest.sessionTtlMs, lockRequest.isLease ? ttlMs : 0);
+    this.change(lockRequest, { endsAtMs: Math.max(lockRequest.endsAtMs, logTimeMs + ttlMs), sessionTtlMs });
   }
 
   findByKey({ sequence, secret, locks }: LeaseKey): LockRequest | undefined {
@@ -211,24 +281,62 @@ export class PlainLocks {
       : undefined;
   }
 
-  change(lockRequest: LockRequest, changes: Partial<LockRequest>): void {
-    this.lockRequests = this.lockRequests.map((each) => (each === lockRequest ? { ...each, ...changes } : each));
+  change(lockRequest: LockRequest, changes: Partial<LockRequest>): LockRequest {
+    const changed = { ...lockRequest, ...changes };
+    this.lockRequests = this.lockRequests.map((each) => (each === lockRequest ? changed : each));
+    return changed;
   }
 
   remove(lockRequest: LockRequest): void {
     this.lockRequests = this.lockRequests.filter((each) => each !== lockRequest);
   }
 
-  withdraw(lockRequest: LockRequest, step: Step): void {
+  /** One copy leaves, by `cancel`, `dequeue` or `release`. Returns whether the lock request has left with it. */
+  leave(lockRequest: LockRequest, session: number, claim: number, step: Step): boolean {
+    const others = lockRequest.copies.filter((copy) => !isCopy(copy, session, claim));
+    const isLast = others.length === 0 && !lockRequest.hasUnknownHolder;
+    if (isLast) this.#drop(lockRequest, step);
+    else this.#setCopies(lockRequest, others);
+    return isLast;
+  }
+
+  releaseLease(lockRequest: LockRequest, step: Step): void {
+    this.#endRequest(lockRequest);
+    this.#drop(lockRequest, step);
+  }
+
+  /** Returns whether the request had a lock request. */
+  withdraw({ secret, locks, value, requester }: Withdrawal, step: Step): boolean | "key-reused" {
+    const lockRequest = findBySecret(this.lockRequests, secret);
+    if (lockRequest !== undefined) {
+      if (lockRequest.names.join() !== locks.join() || !belongsTo(lockRequest, requester, value)) return "key-reused";
+      this.#drop(lockRequest, step);
+    }
+    this.tombstones.add(secret);
+    return lockRequest !== undefined;
+  }
+
+  /** Rule 14. */
+  #endRequest({ requester, deadline }: LockRequest): void {
+    if (requester !== undefined) this.tombstones.add(deadline!.secret);
+  }
+
+  #drop(lockRequest: LockRequest, step: Step): void {
     if (waits(lockRequest)) this.#countWait(lockRequest, "abandoned", step);
     this.remove(lockRequest);
   }
 
   /** A grant that ends in its own step has reached nobody, and needs no delay. */
   endSession(session: number, step: Step): void {
-    for (const lockRequest of this.lockRequests.filter((each) => each.session === session && each.state !== "lost")) {
+    for (const lockRequest of this.lockRequests.filter(({ state }) => state !== "lost")) {
+      const staying = lockRequest.copies.filter((copy) => copy.session !== session || copy.isRecipient);
+      if (staying.length === lockRequest.copies.length) continue;
+      if (staying.length > 0 || lockRequest.hasUnknownHolder) {
+        this.#setCopies(lockRequest, staying);
+        continue;
+      }
       if (lockRequest.state === "held") this.counts.ended += lockRequest.names.length;
-      if (waits(lockRequest) || lockRequest.token === step.revision) this.withdraw(lockRequest, step);
+      if (waits(lockRequest) || lockRequest.token === step.revision) this.#drop(lockRequest, step);
       else this.#lose(lockRequest, step);
     }
   }
@@ -236,6 +344,7 @@ export class PlainLocks {
   advance(step: Step): void {
     for (const lockRequest of this.lockRequests.filter(({ endsAtMs }) => endsAtMs > 0 && endsAtMs <= step.logTimeMs)) {
       if (lockRequest.state === "held") this.counts.ended += lockRequest.names.length;
+      if (holds(lockRequest)) this.#endRequest(lockRequest);
       if (lockRequest.state === "lost") this.remove(lockRequest);
       else this.#lose(lockRequest, step);
     }
@@ -249,6 +358,7 @@ export class PlainLocks {
       .slice(0, this.limits.forcedMax)
       .map((lockRequest) => {
         if (lockRequest.state === "held") this.counts.forced += lockRequest.names.length;
+        if (holds(lockRequest)) this.#endRequest(lockRequest);
         const confirmedUntilMs = lockRequest.isLease ? Infinity : logTimeMs + lockRequest.sessionTtlMs;
         const endsAtMs = now ? 0 : Math.min(lockRequest.endsAtMs || Infinity, confirmedUntilMs);
         if (now) this.remove(lockRequest);
