@@ -1,17 +1,17 @@
-openapi: 3.1.0
+openapi: 3.0.3
 info:
   title: Quorate's locks over HTTP
   version: "1"
   description: >-
     Each node serves leases on its ordinary port. A lease is a lock that belongs to no connection, and ends by itself.
-    The guide is docs/guide/locks-over-http.md. Later releases may add fields to replies.
-  license: { name: MIT, identifier: MIT }
+    The guide is docs/guide/locks-over-http.md. Later releases may add fields to replies. In a body, null means
+    absent, and a repeated field is refused. Each GET also works as HEAD.
+  license: { name: MIT }
 servers:
   - url: http://127.0.0.1:7401
     description: Any node. With TLS, the scheme is https.
 security:
   - token: []
-  - certificate: []
   - {}
 paths:
   /v1/lock/acquire:
@@ -66,13 +66,34 @@ paths:
       responses:
         "200":
           description: The lease has ended, now or before.
-          content: { application/json: { schema: { $ref: "#/components/schemas/Released" } } }
+          content: { application/json: { schema: { $ref: "#/components/schemas/ReleaseResult" } } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
         "405": { $ref: "#/components/responses/WrongMethod" }
         "408": { $ref: "#/components/responses/TooSlow" }
         "413": { $ref: "#/components/responses/TooLarge" }
+        "429": { $ref: "#/components/responses/TooMany" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/lock/withdraw:
+    post:
+      operationId: withdraw
+      summary: Ends the request with a requestId, whether it waits, is granted, or has not arrived yet.
+      description: A caller that gives up should withdraw, unless each copy of its acquire was answered. It may be repeated.
+      requestBody:
+        required: true
+        content: { application/json: { schema: { $ref: "#/components/schemas/Withdraw" } } }
+      responses:
+        "200":
+          description: The request has ended, now or before.
+          content: { application/json: { schema: { $ref: "#/components/schemas/WithdrawResult" } } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "405": { $ref: "#/components/responses/WrongMethod" }
+        "408": { $ref: "#/components/responses/TooSlow" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "422": { $ref: "#/components/responses/OtherTerms" }
         "429": { $ref: "#/components/responses/TooMany" }
         "503": { $ref: "#/components/responses/Unavailable" }
   /v1/lock/describe:
@@ -123,52 +144,55 @@ components:
     token:
       type: http
       scheme: bearer
-      description: A token whose --lock covers each lock of the request. Nodes without TLS and tokens need none.
-    certificate:
-      type: mutualTLS
-      description: A client certificate of the cluster. It counts only without the header Authorization.
+      description: >-
+        A token whose --lock covers each lock of the request. Without the header Authorization, a client certificate of
+        the cluster counts instead. Nodes without TLS and tokens need neither.
   responses:
     BadRequest:
-      description: The body is not JSON, or a field is missing, unknown or invalid.
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      description: The body is not JSON, or a field is missing, unknown, repeated or invalid.
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     Unauthorized:
       description: The token is missing or unknown.
       headers:
         WWW-Authenticate: { required: true, schema: { type: string } }
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     Forbidden:
       description: The token does not cover a lock, or the web page or host name is foreign.
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     WrongMethod:
       description: The path needs another method.
       headers:
         Allow: { required: true, schema: { type: string } }
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     TooSlow:
       description: The body did not arrive within 5 s.
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     Busy:
-      description: The lock was not granted within waitMs. The reason is lock-busy.
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      description: The lock was not granted within waitMs. The reason is lock-busy. This does not end the request.
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     Lost:
-      description: The lease has ended (lease-ended), or the claim was revoked or taken over by a repetition (lock-revoked).
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      description: >-
+        The lease or the request has ended (lease-ended), or was revoked (lock-revoked). To ask again, draw a new
+        requestId.
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     TooLarge:
       description: The body has more than 32 KiB.
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     OtherTerms:
-      description: The requestId was used with other terms (key-reused), or the semaphore has another size.
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      description: >-
+        The requestId was used with other terms, another token or another owner (key-reused), or the semaphore has
+        another size.
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     TooMany:
       description: A limit of the caller, the node or the cluster is reached.
       headers:
         Retry-After: { required: true, description: In seconds., schema: { type: integer } }
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
     Unavailable:
       description: The node starts, stops or has no quorum, or the cluster takes no such write now.
       headers:
         Retry-After: { required: true, description: In seconds., schema: { type: integer } }
-      content: { application/json: { schema: { $ref: "#/components/schemas/Error" } } }
+      content: { application/json: { schema: { $ref: "#/components/schemas/LockError" } } }
   schemas:
     Name:
       type: string
@@ -184,68 +208,90 @@ components:
       format: int64
       minimum: 1
       description: The fencing token. It exceeds that of each earlier holder that this one excludes.
-    Ttl:
-      type: integer
-      minimum: 100
-      maximum: 86400000
-      description: For how many milliseconds the lease lasts unless it is extended.
     Mode: { type: string, enum: [exclusive, shared, permits] }
+    Permits:
+      type: object
+      nullable: true
+      description: Takes permits of a semaphore. All callers must give the same size.
+      additionalProperties: false
+      required: [take, of]
+      properties:
+        take: { type: integer, minimum: 1, maximum: 1000000, description: At most the size. }
+        of: { type: integer, minimum: 1, maximum: 1000000, description: The size of the semaphore. }
     Acquire:
       type: object
       additionalProperties: false
       required: [lock, ttlMs]
       properties:
+        # It has no type, because generators turn a union of a string and an array into code that fails.
         lock:
-          description: Several locks are granted together or not at all.
-          oneOf:
-            - $ref: "#/components/schemas/Name"
-            - {
-                type: array,
-                minItems: 1,
-                maxItems: 16,
-                uniqueItems: true,
-                items: { $ref: "#/components/schemas/Name" },
-              }
-        ttlMs: { $ref: "#/components/schemas/Ttl" }
+          description: >-
+            A name of 1 to 256 characters, or a list of 1 to 16 different names, which are granted together or not at
+            all.
+          example: report
+        ttlMs:
+          type: integer
+          minimum: 100
+          maximum: 86400000
+          description: For how many milliseconds the lease lasts unless it is extended.
         waitMs:
           type: integer
+          nullable: true
           minimum: 0
           maximum: 300000
           default: 0
           description: For how long to wait in the queue. A caller that disconnects leaves it.
-        shared: { type: boolean, default: false, description: Takes a shared lock. Not together with permits. }
-        permits:
-          type: object
-          description: Takes permits of a semaphore. All callers must give the same size.
-          additionalProperties: false
-          required: [take, of]
-          properties:
-            take: { type: integer, minimum: 1, maximum: 1000000, description: At most the size. }
-            of: { type: integer, minimum: 1, maximum: 1000000, description: The size of the semaphore. }
+        shared:
+          type: boolean
+          nullable: true
+          default: false
+          description: Takes a shared lock. Not together with permits.
+        permits: { $ref: "#/components/schemas/Permits" }
         delayMs:
           type: integer
+          nullable: true
           minimum: 0
           maximum: 60000
           default: 1000
           description: For how long nobody gets the lock after the lease has expired.
         owner:
           type: string
+          nullable: true
           minLength: 1
           maxLength: 256
           description: What listings show as the holder. The default has the name of the token, and the caller's address.
         requestId:
           type: string
+          nullable: true
           pattern: ^[0-9a-fA-F]{8}(-?[0-9a-fA-F]{4}){4}[0-9a-fA-F]{8}$
           description: >-
-            A new random UUID. A repetition with it gets the same lease, or the same place in the queue. Keep it as
-            secret as the id.
+            A new random UUID; one that cannot be random, or is part of a lock's name, is refused. All copies of a
+            request with this requestId share one place in the queue, and get the same lease. They need the same token
+            and the same owner. The request ends with its lease, or when it is withdrawn. For an hour, later copies then
+            get the status 410. Keep it as secret as the id.
     Extend:
       type: object
       additionalProperties: false
       required: [id]
       properties:
         id: { $ref: "#/components/schemas/Id" }
-        ttlMs: { $ref: "#/components/schemas/Ttl", description: The default is the ttlMs of the acquisition. }
+        ttlMs:
+          type: integer
+          nullable: true
+          minimum: 100
+          maximum: 86400000
+          description: The default is the ttlMs of the acquisition.
+    Withdraw:
+      type: object
+      description: The fields, and the token, must be exactly those of the acquire.
+      additionalProperties: false
+      required: [lock, requestId]
+      properties:
+        lock: { description: A name or a list of names., example: report }
+        requestId:
+          type: string
+          pattern: ^[0-9a-fA-F]{8}(-?[0-9a-fA-F]{4}){4}[0-9a-fA-F]{8}$
+        owner: { type: string, nullable: true, minLength: 1, maxLength: 256 }
     Release:
       type: object
       additionalProperties: false
@@ -263,11 +309,16 @@ components:
           type: integer
           minimum: 0
           description: For how long the caller may rely on the locks, counted from before it sent this request.
-    Released:
+    ReleaseResult:
       type: object
       required: [released]
       properties:
         released: { type: boolean, description: False if the lease had ended before. }
+    WithdrawResult:
+      type: object
+      required: [withdrawn]
+      properties:
+        withdrawn: { type: boolean, description: False if the request neither waited nor held the lock. }
     Validity:
       type: object
       required: [valid]
@@ -304,7 +355,8 @@ components:
         isLease: { type: boolean, description: False if the lock belongs to the session of a client. }
         heldMs: { type: integer, format: int64, minimum: 0, description: The time since the grant. }
         remainingMs:
-          type: [integer, "null"]
+          type: integer
+          nullable: true
           minimum: 0
           description: The time until this state ends; null if it lasts as long as the holder's session.
     Waiter:
@@ -315,12 +367,12 @@ components:
         mode: { $ref: "#/components/schemas/Mode" }
         permits: { type: integer, minimum: 0 }
         waitedMs: { type: integer, format: int64, minimum: 0 }
-    Error:
+    LockError:
       type: object
       required: [code, reason, outcome, message]
       properties:
         code: { type: string, description: A stable code of docs/reference/errors.md. }
-        reason: { type: [string, "null"], description: Tells apart errors with the same code. }
+        reason: { type: string, nullable: true, description: Tells apart errors with the same code. }
         outcome:
           type: string
           enum: [applied, not-applied, unknown]

@@ -41,13 +41,11 @@ export interface NetLimits extends PerClientLimits {
   /** Maximum number of bytes queued for one client. A client that exceeds it is disconnected. */
   readonly clientQueueBytesMax: number;
   /**
-   * Maximum number of connections that have not asked to become a WebSocket yet. If there are more,
-   * the oldest one is closed.
+   * Maximum number of connections that are not WebSockets, and that no request keeps open. If there
+   * are more, `Admission` closes one.
    */
   readonly handshakesMax: number;
-  /**
-   * Maximum number of connections from one address that have not asked to become a WebSocket yet.
-   */
+  /** Like `handshakesMax`, for the connections from one address. */
   readonly handshakesPerAddressMax: number;
   /**
    * While more than this many bytes are queued for one client, new replies to its reads are

@@ -1,5 +1,6 @@
 import { descriptorLimit } from "@quorate/log/node";
 import { NET_LIMITS, type NetLimits, type PerClientLimits } from "@quorate/net";
+import type { FileBudget } from "@quorate/net/node";
 import type { NodeOptions } from "./node-options.ts";
 import type { NodeSettings } from "./node-settings.ts";
 
@@ -10,6 +11,8 @@ import type { NodeSettings } from "./node-settings.ts";
 const RESERVED_DESCRIPTORS = 256;
 /** The files of rows get this share of what the clients leave. They can be opened again, which the others cannot. */
 const ROW_FILES_SHARE = 1 / 4;
+/** Of the reserved descriptors, this share is for new connections while the node is full. */
+const SPARE_SHARE = 1 / 4;
 /** By default, one address cannot use up all connections. */
 const ADDRESS_SHARE = NET_LIMITS.connectionsPerAddressMax / NET_LIMITS.connectionsMax;
 
@@ -25,6 +28,17 @@ function computeClientsMax({ connectionsMax }: Wanted): number {
 export function computeRowFilesMax(wanted: Wanted): number {
   const limit = descriptorLimit();
   return limit === Infinity ? limit : Math.ceil(ROW_FILES_SHARE * (limit - computeClientsMax(wanted)));
+}
+
+/** Returns how many descriptors WebSocket clients and HTTP requests may use together. */
+export function computeFileBudget(wanted: Wanted): FileBudget {
+  const limit = descriptorLimit();
+  if (limit === Infinity) return { lastingMax: Infinity, spareCount: 0 };
+  const clientsMax = computeClientsMax(wanted);
+  return {
+    lastingMax: Math.max(clientsMax, limit - RESERVED_DESCRIPTORS - computeRowFilesMax(wanted)),
+    spareCount: Math.ceil(SPARE_SHARE * Math.min(RESERVED_DESCRIPTORS, limit - clientsMax)),
+  };
 }
 
 /** Returns a warning if the limit on open files lowers the number of clients; otherwise an empty text. */

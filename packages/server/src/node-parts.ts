@@ -21,7 +21,7 @@ import {
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { parseHostAndPort, type Quorate } from "@quorate/sdk";
-import { computeRowFilesMax, connectionLimits, describeLowFileLimit } from "./connection-limits.ts";
+import { computeFileBudget, computeRowFilesMax, connectionLimits, describeLowFileLimit } from "./connection-limits.ts";
 import { type EtcdListener, listenForEtcd } from "./etcd-listener.ts";
 import { guardCallback } from "./guard-callback.ts";
 import { checkReadiness, type HealthContext, type Readiness } from "./http/health.ts";
@@ -410,6 +410,7 @@ export class NodeParts {
       clients: this.#node.clients,
       http: this.#lockApi.before(this.#pages()),
       hasDescriptors: () => this.#descriptors.refill(),
+      files: computeFileBudget(this.#settings.limits),
       limits: connectionLimits(this.#options, this.#settings),
       ...(tls === undefined ? {} : { tls: tls() }),
       ...(access === undefined ? {} : { access }),

@@ -50,10 +50,14 @@ export const EXEMPTIONS: Readonly<Record<string, string>> = {
   "ranges of rooms": "Only moves and new machines add ranges. The catalog refuses those, and no call of a client.",
   nodes: "Only the operator adds nodes.",
   "distance between nodes": "The operator chooses it.",
-  "unfinished WebSocket handshakes from one address": "Closes a socket before it can carry a call.",
+  "HTTP connections that are idle, in a handshake, or busy with anything but locks":
+    "Closes a socket that has no call.",
   "time until the first HTTP request, including TLS": "Closes a socket before it can carry a call.",
   "unanswered HTTP requests on a connection": "Applies to plain HTTP, whose callers have no sessions or watches.",
   "requests that wait for [locks over HTTP](../guide/locks-over-http.md)":
-    "Needs a real port: test/server/http/locks.slow.test.ts.",
+    "Needs a real port: test/server/http/full-node.slow.test.ts.",
+  "requests that wait in describe for another holder": "Needs a real port: test/server/http/full-node.slow.test.ts.",
+  "unanswered requests to extend, release or withdraw over HTTP":
+    "A quota with fixed sizes: test/server/http/request-quota.test.ts.",
   "other unanswered requests for locks over HTTP": "The same quota as for those that wait, with a count of its own.",
 };

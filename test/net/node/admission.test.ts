@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { after, test } from "node:test";
-import type { ClientPort } from "@quorate/net";
+import type { ClientPort, NetLimits } from "@quorate/net";
 import { type NodeTls, formatOwnerUri } from "@quorate/net/node";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { Admission } from "../../../packages/net/src/node/admission.ts";
@@ -85,6 +85,52 @@ test("silent connections from one address only close each other", async () => {
   assert.equal(listener.counters()["closed-handshakes"], 3);
   await closing(listener);
 });
+
+/** A port whose path `/kept` keeps its connection open, and which answers only `/done`. */
+async function slowPort(limits: Partial<NetLimits>) {
+  let arrivals = 0;
+  const listener = await listening({
+    limits,
+    http({ url }, response, connection) {
+      if (url === "/kept") connection.keepOpen();
+      if (url === "/done") response.on("close", () => (arrivals += 1)).end();
+      else arrivals += 1;
+    },
+  });
+  const ask = async (path: string): Promise<Socket> => {
+    const expected = arrivals + 1;
+    const [socket] = await silent(listener.port, 1);
+    socket!.resume().write(`GET ${path} HTTP/1.1\r\nhost: node\r\n\r\n`);
+    await until(() => arrivals === expected || socket!.closed);
+    assert.equal(socket!.closed, false, `the request for ${path} gets through`);
+    return socket!;
+  };
+  return { listener, ask };
+}
+
+for (const limit of ["handshakesMax", "handshakesPerAddressMax"]) {
+  test(`at ${limit}, idle connections are closed before busy ones, and kept ones never`, async () => {
+    const { listener, ask } = await slowPort({ [limit]: 3 });
+    const open = [await ask("/kept"), await ask("/kept"), await ask("/kept"), await ask("/kept"), await ask("/busy")];
+    const idle = [await ask("/done"), ...(await silent(listener.port, 1))];
+    open.push(...(await silent(listener.port, 2)));
+    await until(() => [...open, ...idle].filter(({ closed }) => closed).length >= idle.length);
+    assert.deepEqual([open.some(({ closed }) => closed), idle.every(({ closed }) => closed)], [false, true]);
+    await closing(listener);
+  });
+
+  test(`at ${limit}, slow requests cannot keep out a new connection`, async () => {
+    const { listener, ask } = await slowPort({ [limit]: 3 });
+    const busy = [await ask("/busy"), await ask("/busy"), await ask("/busy")];
+    await ask("/done");
+    await until(() => busy.some(({ closed }) => closed));
+    assert.deepEqual(
+      busy.map(({ closed }) => closed),
+      [true, false, false],
+    );
+    await closing(listener);
+  });
+}
 
 /** Certificates for a port with TLS. */
 async function certificates(): Promise<NodeTls> {

@@ -7,6 +7,7 @@ import { encodeClientHello, encodePeerHello, SUB_PROTOCOL } from "@quorate/net/c
 import { formatOwnerUri } from "@quorate/net/node";
 import { WebSocket, WebSocketServer } from "ws";
 import { createCounters } from "../../../packages/net/src/counters.ts";
+import { Admission } from "../../../packages/net/src/node/admission.ts";
 import { WebSocketUpgrades } from "../../../packages/net/src/node/upgrades.ts";
 import { eventsInto, ignore } from "../scripted-socket.ts";
 
@@ -24,6 +25,7 @@ function upgrade(t, { url, origin, owner, protocol = `other, ${SUB_PROTOCOL}`, .
     { peers, clients: { accept: acceptAs("clients") }, ...options },
     NET_LIMITS,
     createCounters(),
+    new Admission({ limits: NET_LIMITS, hasDescriptors: () => true, counters: createCounters() }),
   );
   const listeners = {};
   const stream = Object.assign(Object.create(TLSSocket.prototype), {

@@ -136,6 +136,16 @@ test("the clients of another node share a link, so the limits for one client do 
   assert.equal(replica.asked.length, 1 + 3);
 });
 
+test("by default, a connection may have 16,384 unanswered requests", async () => {
+  const { replica, url } = await serve();
+  const raw = await greeted(url);
+  raw.send(encodeClientFrames(Array.from({ length: 16_385 }, (_, index) => call(index + 1))));
+  await until(() => frames(raw).length > 0);
+  assert.partialDeepStrictEqual(frames(raw), [{ id: 16_385, code: "OVERLOADED" }]);
+  assert.equal(replica.asked.length, 16_384);
+  raw.close();
+});
+
 test("a message that is too long ends its connection", async () => {
   const replica = new FakeReplica();
   const port = createClientPort({ cluster: "c", node: 1, endpoints: new Map(), clock, replica: () => replica });

@@ -5,10 +5,10 @@ import { readFileSync } from "node:fs";
 import { type ClientRequest, type IncomingHttpHeaders, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { text } from "node:stream/consumers";
-import { Ajv2020 } from "ajv/dist/2020.js";
+import { Ajv } from "ajv";
 import { parse } from "yaml";
 
-export type OperationName = "acquire" | "extend" | "release" | "describe" | "validate";
+export type OperationName = "acquire" | "extend" | "release" | "withdraw" | "describe" | "validate";
 
 interface DocumentedResponse {
   readonly $ref?: string;
@@ -42,7 +42,7 @@ const closedSchemas = Object.entries(OPENAPI.components.schemas).map(([name, sch
   name,
   schema.type === "object" ? { ...schema, additionalProperties: false } : schema,
 ]);
-const ajv = new Ajv2020({ keywords: ["components"], formats: { int64: true }, allowUnionTypes: true });
+const ajv = new Ajv({ keywords: ["components", "example"], formats: { int64: true } });
 ajv.addSchema({ components: { schemas: Object.fromEntries(closedSchemas) } }, "api");
 
 /** The pairs of operation and status that this process has seen, such as `acquire 200`. */

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { type IncomingMessage, request as httpRequest } from "node:http";
 import { connect as connectTcp } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import type { EmbeddedNode, NodeOptions } from "quorate";
@@ -56,6 +58,7 @@ function requestsFor(lock: string, id: string): [OperationName, object][] {
     ["acquire", { lock, ttlMs }],
     ["extend", { id }],
     ["release", { id }],
+    ["withdraw", { lock, requestId: crypto.randomUUID() }],
     ["describe", { lock }],
     ["validate", { lock, token: 1 }],
   ];
@@ -135,6 +138,9 @@ test("a repetition at another node gets the same lease, or the same place in the
   const { id } = await succeed(one, "acquire", fields);
   assert.equal((await succeed(two, "acquire", fields)).id, id);
   assert.equal(summarize(await send(two, "acquire", { ...fields, lock: "other" })), "422 REFUSED key-reused");
+  const { requestId } = fields;
+  assert.equal(summarize(await send(two, "withdraw", { lock: "other", requestId })), "422 REFUSED key-reused");
+  await succeed(two, "withdraw", { lock: "other", requestId: crypto.randomUUID(), owner: null });
 
   const waiting = { ...fields, waitMs, requestId: crypto.randomUUID() };
   const original = succeed(one, "acquire", waiting);
@@ -184,24 +190,25 @@ test("a lease whose reply cannot be sent is given back, and its request can be r
 test("the node and the OpenAPI file refuse the same fields", async () => {
   const valid = { lock: "fields", ttlMs };
   const cases: [OperationName, object, RegExp][] = [
-    ["acquire", { ttlMs }, /whose lock is a string/u],
-    ["acquire", { lock: "fields" }, /whose ttlMs is a whole number from 100 to 86400000/u],
-    ["acquire", { ...valid, ttlMs: 99 }, /whose ttlMs/u],
-    ["acquire", { ...valid, ttlMs: "1000" }, /whose ttlMs/u],
-    ["acquire", { ...valid, timeoutMs: 5 }, /without "timeoutMs" \(known are .*waitMs/u],
-    ["acquire", { ...valid, waitMs: 300_001 }, /whose waitMs/u],
-    ["acquire", { ...valid, waitMs: null }, /whose waitMs/u],
-    ["acquire", { ...valid, delayMs: 60_001 }, /whose delayMs/u],
-    ["acquire", { ...valid, owner: "x".repeat(257) }, /whose owner/u],
+    ["acquire", { ttlMs }, /lock is missing\. It must be a string/u],
+    ["acquire", { lock: "fields" }, /ttlMs is missing\. It must be a whole number from 100 to 86400000/u],
+    ["acquire", { ...valid, ttlMs: null }, /ttlMs is missing/u],
+    ["acquire", { ...valid, ttlMs: 99 }, /ttlMs must be/u],
+    ["acquire", { ...valid, ttlMs: "1000" }, /ttlMs must be .* Given: a string/u],
+    ["acquire", { ...valid, timeoutMs: 5 }, /"timeoutMs" is unknown\. Did you mean "waitMs"/u],
+    ["acquire", { ...valid, waitMs: 300_001 }, /waitMs must be/u],
+    ["acquire", { ...valid, delayMs: 60_001 }, /delayMs must be/u],
+    ["acquire", { ...valid, owner: "x".repeat(257) }, /owner must be/u],
     ["acquire", { ...valid, requestId: "order-17" }, /random UUID/u],
     ["acquire", { ...valid, permits: { take: 1 } }, /whose of is/u],
-    ["acquire", { ...valid, lock: [] }, /1 to 16 items/u],
-    ["acquire", { ...valid, lock: ["a", "a"] }, /named twice/u],
     ["acquire", [], /must be an object/u],
-    ["extend", { token: 5 }, /whose id/u],
-    ["release", { id: 5 }, /whose id/u],
-    ["describe", {}, /query must be an object whose lock/u],
-    ["describe", { lock: "a", id: "b" }, /without "id"/u],
+    ["extend", { token: 5 }, /Did you mean "id"/u],
+    ["release", { id: 5 }, /id must be/u],
+    ["withdraw", { lock: "a" }, /requestId is missing/u],
+    ["describe", {}, /lock is missing/u],
+    ["describe", { lock: "a", id: "b" }, /"id" is unknown/u],
+    ["describe", { lock: "a", knownToken: 0, waitMs: 300_001 }, /waitMs must be/u],
+    ["describe", { lock: "a", knownToken: -1, waitMs: 1 }, /decimal digits/u],
     ["validate", { lock: "a", token: "1e3" }, /decimal digits/u],
   ];
   for (const [name, fields, message] of cases) {
@@ -219,12 +226,16 @@ test("the node and the OpenAPI file refuse the same fields", async () => {
 test("a malformed request gets a clear error, which quotes no id", async () => {
   const { id } = await succeed(one, "acquire", { lock: "malformed", ttlMs });
   const cases: [OperationName, SendOptions, RegExp][] = [
-    ["release", { rawBody: `id=${id}` }, /not JSON/u],
-    ["release", { rawBody: "" }, /not JSON/u],
+    ["release", { rawBody: `id=${id}` }, /is a form/u],
+    ["release", { rawBody: "" }, /is empty/u],
     ["release", { rawBody: `{"id": "${id.slice(0, -2)}"}` }, /not the id of a lease/u],
+    ["release", { rawBody: `{"id": "x", "id": "${id}"}` }, /"id" twice/u],
+    ["release", { rawBody: "\u000b\u0002", headers: { "content-encoding": "br" } }, /is compressed/u],
     ["release", { rawQuery: `id=${id}` }, /takes no query/u],
-    ["acquire", { rawBody: Buffer.from('{"lock": "\xff", "ttlMs": 1000}', "latin1") }, /not JSON in UTF-8/u],
+    ["acquire", { rawBody: Buffer.from('{"lock": "\xff", "ttlMs": 1000}', "latin1") }, /not in UTF-8/u],
     ["acquire", { rawBody: '{"lock": "a", "ttlMs": 1000, "shared": true, "permits": {"take": 1, "of": 2}}' }, /both/u],
+    ["acquire", { rawBody: '{"lock": [], "ttlMs": 1000}' }, /1 to 16 items/u],
+    ["acquire", { rawBody: '{"lock": ["a", "a"], "ttlMs": 1000}' }, /named twice/u],
     ["describe", { rawQuery: "lock=100%" }, /percent-encoded/u],
     ["describe", { rawQuery: "lock=a&lock=b" }, /twice/u],
     ["describe", { rawBody: '{"lock": "a"}' }, /takes no body/u],
@@ -239,6 +250,40 @@ test("a malformed request gets a clear error, which quotes no id", async () => {
     assert.equal((await send(one, name, fields, { method: "PUT" })).status, 405);
 });
 
+test("null means absent, as the JSON libraries of Java, C# and Go write it", async () => {
+  const unset = { waitMs: null, owner: null, requestId: null, shared: null, permits: null, delayMs: null };
+  const { id } = await succeed(one, "acquire", { lock: "null", ttlMs, ...unset });
+  assert.ok((await succeed(one, "extend", { id, ttlMs: null })).validMs > ttlMs / 2);
+  // Generated clients send the defaults of the OpenAPI file.
+  await succeed(one, "acquire", { lock: "defaults", ttlMs, ...unset, shared: false, permits: { take: 1, of: 2 } });
+});
+
+test("each path takes a whole URL, whose host replaces the header, and HEAD wherever it takes GET", async () => {
+  const base = one.replace("ws", "http");
+  const ask = async (method: string, path: string, headers = {}, body?: string) => {
+    const [response] = (await once(
+      httpRequest(base, { method, path, headers, agent: false }).end(body),
+      "response",
+    )) as [IncomingMessage];
+    return { status: response.statusCode, allow: response.headers.allow, body: await text(response) };
+  };
+  const describe = "/v1/lock/describe?lock=url";
+  const paths = [describe, `${describe}&knownToken=0&waitMs=1`, "/v1/lock/validate?lock=url&token=1"];
+  for (const path of [...paths, "/", "/livez", "/readyz", "/metrics", "/live.json"]) {
+    assert.deepEqual(await ask("HEAD", path), { status: 200, allow: undefined, body: "" }, path);
+    const { status, body } = await ask("GET", base + path, { host: "foreign.example" });
+    assert.deepEqual([status, body.includes(path) && path !== "/"], [200, false], path);
+  }
+  assert.match((await ask("GET", base)).body, /<html/u);
+  assert.equal((await ask("GET", `${base.toUpperCase()}/orders?id=1`)).body, "/orders?id=1");
+  const acquired = await ask("POST", `${base}/v1/lock/acquire`, {}, JSON.stringify({ lock: "url", ttlMs }));
+  assert.deepEqual(JSON.parse(acquired.body).locks, ["url"]);
+  assert.equal((await ask("GET", `http://foreign.example${describe}`)).status, 403);
+  assert.equal((await ask("HEAD", describe, { host: "foreign.example" })).status, 403);
+  assert.equal((await ask("PUT", describe)).allow, "GET, HEAD");
+  assert.deepEqual(await ask("HEAD", "/v1/lock/release"), { status: 405, allow: "POST", body: "" });
+});
+
 test("a body that is too large or too slow ends its connection", async () => {
   const keepAlive = { headers: { connection: "keep-alive" }, isUnfinished: true };
   const refuse = async (name: OperationName, rawBody: string, expected: string): Promise<void> => {
@@ -246,7 +291,7 @@ test("a body that is too large or too slow ends its connection", async () => {
     assert.deepEqual([summarize(reply), reply.headers.connection], [expected, "close"]);
   };
   await Promise.all(
-    (["acquire", "extend", "release"] as const).flatMap((name) => [
+    (["acquire", "extend", "release", "withdraw"] as const).flatMap((name) => [
       refuse(name, " ".repeat(32 * 1_024 + 1), "413 TOO_LARGE"),
       refuse(name, "{", "408 DEADLINE"),
     ]),
@@ -328,10 +373,12 @@ test("with TLS, each request needs a certificate, or a token that covers all its
   const { holders } = await succeed(endpoint, "describe", { lock: "jobs/1" }, viaBalancer);
   assert.equal(holders[0].owner, "jobs at 127.0.0.1");
 
+  const observing = send(endpoint, "describe", { lock: "jobs/1", knownToken: holders[0].token, waitMs }, jobs);
   const waiting = send(endpoint, "acquire", { lock: "jobs/1", ttlMs, waitMs }, jobs);
   await untilWaiting(node, "jobs/1", 1);
   cluster.removeToken("jobs");
   assert.equal(summarize(await waiting), "401 DENIED");
+  assert.equal(summarize(await observing), "401 DENIED");
   await untilWaiting(node, "jobs/1", 0);
   assert.deepEqual(await succeed(endpoint, "release", { id }, certified), { released: true });
   assert.ok(!cluster.logged.join().includes(id));
@@ -395,8 +442,11 @@ test("a node without a quorum fails each request in time, and serves again in a 
     send(endpoint, "validate", { lock: "cut", token }, { localAddress: "127.0.0.2" }),
   );
   assert.equal((await Promise.race(probes)).status, 429);
-  for (const [name, fields] of requests)
-    assert.equal(summarize(await send(endpoint, name, fields, { localAddress: "127.0.0.2" })), "429 OVERLOADED");
+  for (const [name, fields] of requests) {
+    const reply = send(endpoint, name, fields, { localAddress: "127.0.0.2" });
+    if (["extend", "release", "withdraw"].includes(name)) failing.push(reply);
+    else assert.equal(summarize(await reply), "429 OVERLOADED");
+  }
   for (const reply of await Promise.all(failing)) {
     assert.equal(reply.status, 503);
     assert.match(reply.body.message, /Repeat the request/u);
@@ -408,6 +458,14 @@ test("a node without a quorum fails each request in time, and serves again in a 
   await until("the node is back", async () => (await node.ready()).isReady);
   assert.equal((await succeed(endpoint, "extend", { id })).token, token);
   await succeed(endpoint, "acquire", { lock: "later", ttlMs });
+});
+
+test("a node that takes no clients refuses each request", async () => {
+  await shared.stop(3);
+  await shared.start(3, { limits: { connectionsPerAddressMax: 0 } });
+  const { id } = await succeed(one, "acquire", { lock: "closed", ttlMs });
+  for (const [name, fields] of requestsFor("closed", id))
+    assert.equal(summarize(await send(three, name, fields)), "429 OVERLOADED");
 });
 
 test("a node that stops sends its waiters away, and its leases stay", async () => {

@@ -15,6 +15,7 @@ import {
   limitOpenResponses,
   type NodeTls,
   openPort,
+  reduceTargetToPath,
   TLS_OPTIONS,
   toCountedAddress,
 } from "@quorate/net/node";
@@ -73,6 +74,7 @@ export class EtcdPort {
     this.#http1 = createHttpServer(
       { keepAliveTimeout: KEEP_ALIVE_MS },
       limitOpenResponses((input, output) => {
+        reduceTargetToPath(input);
         const { method: verb = "", url = "", headers, socket } = input;
         this.#admission.liftTimeLimit(socket);
         serveJson(this.#connections.get(socket)!, origins, {

@@ -3,7 +3,10 @@ import type { NetLimits } from "../limits.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { Access } from "../server/access.ts";
+import type { FileBudget, HttpConnection } from "./admission.ts";
 import type { NodeTls } from "./tls.ts";
+
+export type PortHandler = (request: IncomingMessage, response: ServerResponse, connection: HttpConnection) => void;
 
 /** Options of `listen`. One port serves peers, clients and HTTP. */
 export interface ListenOptions {
@@ -48,12 +51,13 @@ export interface ListenOptions {
    * Handles every HTTP request that does not open a WebSocket. By default, the node replies
    * with 404.
    */
-  readonly http?: (request: IncomingMessage, response: ServerResponse) => void;
+  readonly http?: PortHandler;
   /**
    * Returns whether the process has enough file descriptors for another connection. Called for each
-   * accepted connection. While it returns false, the node closes connections that are not
-   * WebSockets yet, beginning with the oldest one. By default, it always returns true.
+   * accepted connection. While it returns false, the node closes expendable connections
+   * (see `Admission`). By default, it always returns true.
    */
   readonly hasDescriptors?: () => boolean;
+  readonly files?: FileBudget;
   readonly limits?: Partial<NetLimits>;
 }

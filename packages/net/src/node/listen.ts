@@ -1,5 +1,11 @@
 import { constants } from "node:crypto";
-import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import {
+  createServer as createHttpServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+} from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo, Server as TcpServer } from "node:net";
 import type { Duplex } from "node:stream";
@@ -13,6 +19,7 @@ import { Admission } from "./admission.ts";
 import { type ListenAddress, listenError } from "./listen-error.ts";
 import type { ListenOptions } from "./listen-options.ts";
 import { isLoopback } from "./loopback.ts";
+import { reduceTargetToPath } from "./request-target.ts";
 import type { CertificateOwner, NodeTls } from "./tls.ts";
 import { WebSocketUpgrades } from "./upgrades.ts";
 
@@ -87,7 +94,7 @@ export interface Listener {
  *   `insecure: true`.
  */
 export function listen(options: ListenOptions, done: Done<Listener>): void {
-  const { host, port, insecure = false, tls, clients, hasDescriptors = (): boolean => true } = options;
+  const { host, port, insecure = false, tls, clients, files, hasDescriptors = (): boolean => true } = options;
   if (tls === undefined && !insecure && !isLoopback(host)) {
     const message = `refused to listen at ${host}: without TLS everybody who reaches that address can read and change everything. Set \`tls\`, listen at 127.0.0.1, or set \`insecure: true\``;
     const error = new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { host, port } });
@@ -96,15 +103,23 @@ export function listen(options: ListenOptions, done: Done<Listener>): void {
   const limits = { ...NET_LIMITS, ...options.limits };
   const counters = createCounters();
   const { server, renew } = createServer(options, limits.clientHelloMs);
-  const admission = new Admission({ limits, hasDescriptors, counters });
-  const upgrades = new WebSocketUpgrades(options, limits, counters);
+  const admission = new Admission({ limits, hasDescriptors, files, counters });
+  const upgrades = new WebSocketUpgrades(options, limits, counters, admission);
+  const { http = replyNotFound } = options;
   server.on("connection", (socket) => {
     socket.setNoDelay(true);
     admission.addConnection(socket);
   });
-  server.on("request", ({ socket }: IncomingMessage) => admission.liftTimeLimit(socket));
+  server.on(
+    "request",
+    limitOpenResponses((request, response) => {
+      reduceTargetToPath(request);
+      http(request, response, admission.addRequest(request.socket, response));
+    }),
+  );
   server.on("upgrade", (request: IncomingMessage, stream: Duplex, head: Buffer) => {
     admission.removeUpgraded(stream);
+    reduceTargetToPath(request);
     upgrades.upgrade(request, stream, head);
   });
 
@@ -145,7 +160,7 @@ export function listen(options: ListenOptions, done: Done<Listener>): void {
  * limits the time from the start of a connection to its first request, TLS handshake included.
  */
 function createServer(
-  { tls, http = replyNotFound }: ListenOptions,
+  { tls }: ListenOptions,
   headersMs: number,
 ): { readonly server: Server; readonly renew: (tls: NodeTls) => void } {
   const httpOptions = {
@@ -154,9 +169,8 @@ function createServer(
     keepAliveTimeout: KEEP_ALIVE_MS,
     connectionsCheckingInterval: REQUEST_CHECK_MS,
   };
-  const handler = limitOpenResponses(http);
-  if (tls === undefined) return { server: createHttpServer(httpOptions, handler), renew: () => undefined };
-  const server = createHttpsServer({ ...tls, ...TLS_OPTIONS, ...httpOptions }, handler);
+  if (tls === undefined) return { server: createHttpServer(httpOptions), renew: () => undefined };
+  const server = createHttpsServer({ ...tls, ...TLS_OPTIONS, ...httpOptions });
   return { server, renew: (renewed) => server.setSecureContext({ ...renewed, ...TLS_OPTIONS }) };
 }
 
@@ -166,7 +180,7 @@ function asksForWebSocket({ headers }: IncomingMessage): boolean {
 }
 
 /** Closes a connection that could keep the node busy with thousands of requests in one packet. */
-export function limitOpenResponses(http: NonNullable<ListenOptions["http"]>): NonNullable<ListenOptions["http"]> {
+export function limitOpenResponses(http: RequestListener): RequestListener {
   const counts = new WeakMap<Duplex, number>();
   return (request, response) => {
     const { socket } = request;

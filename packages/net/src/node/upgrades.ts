@@ -8,6 +8,7 @@ import type { NetLimits } from "../limits.ts";
 import { PARTS_PROTOCOL, sendInParts } from "../message-parts.ts";
 import { PEER_PATH } from "../peers/peer-transport.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
+import type { Admission } from "./admission.ts";
 import { requireNodeCertificate } from "./certified-peer.ts";
 import { toCountedAddress } from "./client-address.ts";
 import { guardClient } from "../server/client-guard.ts";
@@ -46,6 +47,7 @@ export class WebSocketUpgrades {
   readonly #options: ListenOptions;
   readonly #limits: NetLimits;
   readonly #counters: Counters;
+  readonly #admission: Admission;
   readonly #peerSocketServer: WebSocketServer;
   readonly #clientSocketServer: WebSocketServer;
   /**
@@ -54,7 +56,8 @@ export class WebSocketUpgrades {
    */
   readonly #upgraded = new Set<Duplex>();
 
-  constructor(options: ListenOptions, limits: NetLimits, counters: Counters) {
+  constructor(options: ListenOptions, limits: NetLimits, counters: Counters, admission: Admission) {
+    this.#admission = admission;
     this.#options = options;
     this.#limits = limits;
     this.#counters = counters;
@@ -95,6 +98,7 @@ export class WebSocketUpgrades {
         this.#options.clients!.accept(
           this.#guard(open, request.headers.origin, owner ?? null),
           toCountedAddress(request.socket),
+          this.#admission.addClient(stream),
         );
       });
     }

@@ -85,8 +85,9 @@ export interface ClientPort {
    *
    * @param address - the address that the connection comes from, for `connectionsPerAddressMax`. By
    * default, the address is unknown, and the limit does not apply.
+   * @param hasFile - false if the process cannot spare the connection's file descriptor for long. It is then refused.
    */
-  accept(make: (events: SocketEvents) => Socket, address?: string): void;
+  accept(make: (events: SocketEvents) => Socket, address?: string, hasFile?: boolean): void;
   /**
    * Serves a connection that a node has opened: this node for its own requests, or another node to
    * pass requests on. No limit applies, because each node opens only a few such connections.
@@ -179,12 +180,12 @@ class WebSocketClientPort implements ClientPort {
     };
   }
 
-  accept(make: MakeSocket, address: string = ""): void {
+  accept(make: MakeSocket, address: string = "", hasFile: boolean = true): void {
     const connection = new ClientConnection(this.#context, make, address);
     if (this.#isClosed) return connection.close(CloseCode.goingAway, "the node stops");
     const countFromAddress = address === "" ? 0 : this.#addresses.getCount(address);
     const count = this.#connections.size - this.#nodeConnections.size;
-    const refusal = checkConnectionLimits(this.#limits, count, countFromAddress);
+    const refusal = checkConnectionLimits(this.#limits, count, countFromAddress, hasFile);
     if (refusal !== null) {
       this.#counters.add(refusal.counter);
       return connection.close(refusal.code, refusal.reason);
@@ -316,6 +317,7 @@ function checkConnectionLimits(
   { connectionsMax, connectionsPerAddressMax }: NetLimits,
   count: number,
   countFromAddress: number,
+  hasFile: boolean,
 ): HandshakeRefusal | null {
   const createRefusal = (counter: string, why: string): HandshakeRefusal => {
     return { code: CloseCode.overloaded, reason: `${why}: ask another replica`, counter };
@@ -326,6 +328,8 @@ function checkConnectionLimits(
       `${connectionsMax} clients are connected (the node's limit connectionsMax)`,
     );
   }
+  if (!hasFile)
+    return createRefusal("refused-too-many-connections", "clients use all open files of the node (ulimit -n)");
   if (countFromAddress < connectionsPerAddressMax) return null;
   const why = `your address has too many connections (limit ${connectionsPerAddressMax})`;
   return createRefusal("refused-too-many-from-address", why);

@@ -63,7 +63,8 @@ export function admitPage(
     return;
   }
   // After DNS rebinding, a page sends its GETs without an origin. It has no token, and its POSTs always have an origin.
-  if (method === "GET" && access === undefined && !isNodeHost(host, [...endpoints.values(), ...origins])) {
+  const isRead = method === "GET" || method === "HEAD";
+  if (isRead && access === undefined && !isNodeHost(host, [...endpoints.values(), ...origins])) {
     const message = `${host} is not a name of this node. Use its address in --peers, or add http://${host} to its --origins.`;
     throw refusal(403, "DENIED", message);
   }

@@ -8,13 +8,14 @@
  *
  * Invariants:
  * - A lease is given back here only if no byte of the reply was written. It stays if another copy of its request has got it.
- * - Waiters have a quota of their own, so they cannot keep out the release for which they wait.
- * - Observers have another, so they cannot keep out waiters.
+ * - Each kind of request has its own quota. So waiters cannot keep out the release for which they wait, nor observers the waiters.
+ * - The node never closes the connection of a request that a quota has admitted, in order to accept another.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
 import { type Clock, onAbort, type QuorateError } from "@quorate/base";
 import { OwnClient } from "@quorate/cluster";
+import type { HttpConnection, PortHandler } from "@quorate/net/node";
 import type { Quorate } from "@quorate/sdk";
 import { type HttpHandler, send } from "../pages.ts";
 import { admitPage, authorize, type CallerRules, type Connection, connectionOf } from "./callers.ts";
@@ -24,7 +25,7 @@ import { LockObservers } from "./observers.ts";
 import type { CallResult, LockCall, Operation } from "./operation.ts";
 import { parseBody, parseQuery, readBody } from "./read-input.ts";
 import { READ_OPERATIONS } from "./read-operations.ts";
-import { type QuotaLimits, RequestQuota } from "./request-quota.ts";
+import { createQuotas, type QuotaLimits, type RequestKind, type RequestQuota } from "./request-quota.ts";
 
 /** If this node dies, its waiters stay in their queues for this long, and may be granted locks that nobody uses. */
 const SESSION_TTL_MS = 5_000;
@@ -37,6 +38,8 @@ const IDLE_MS = 60_000;
 const STOP_MS = 250;
 
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map([...LEASE_OPERATIONS, ...READ_OPERATIONS]);
+
+const HOLDER_PATHS: ReadonlySet<string> = new Set(["/v1/lock/extend", "/v1/lock/release", "/v1/lock/withdraw"]);
 
 const PREFLIGHT_HEADERS = {
   "access-control-allow-headers": "authorization, content-type",
@@ -53,6 +56,13 @@ export interface LockApiOptions extends CallerRules {
   readonly triage: (error: unknown) => QuorateError;
 }
 
+/** What the URL of a request names. */
+interface Target {
+  readonly operation: Operation;
+  readonly path: string;
+  readonly query: string;
+}
+
 /** A request that waits for a lock, or for another holder. */
 interface Waiter {
   readonly controller: AbortController;
@@ -65,10 +75,8 @@ export class LockApi {
   readonly replies: Map<number, number> = new Map([[200, 0]]);
   readonly #options: LockApiOptions;
   readonly #client: OwnClient;
-  readonly #waitQuota: RequestQuota;
-  readonly #observeQuota: RequestQuota;
   readonly #observers: LockObservers;
-  readonly #callQuota: RequestQuota;
+  readonly #quotas: Readonly<Record<RequestKind, RequestQuota>>;
   readonly #waiters = new Set<Waiter>();
   #openCount = 0;
   #onDrained: () => void = () => undefined;
@@ -77,21 +85,20 @@ export class LockApi {
   constructor(options: LockApiOptions) {
     this.#options = options;
     this.#client = new OwnClient(options.clock, () => options.connect(SESSION_TTL_MS));
-    this.#waitQuota = new RequestQuota("requests that wait for locks", options.limits);
-    this.#observeQuota = new RequestQuota("requests that wait for another holder", options.limits);
     this.#observers = new LockObservers(options.clock);
-    this.#callQuota = new RequestQuota("unanswered requests", options.limits);
+    this.#quotas = createQuotas(options.limits);
     options.access?.onTokensChanged(() => this.#dismissRefusedWaiters());
   }
 
   /** Returns a handler that serves the paths of locks, and passes all others on. */
-  before(otherwise: HttpHandler): HttpHandler {
-    return (request, response) => {
+  before(otherwise: HttpHandler): PortHandler {
+    return (request, response, httpConnection) => {
       const url = request.url ?? "";
       const [path] = url.split("?", 1) as [string];
       const operation = OPERATIONS.get(path);
       if (operation === undefined) return otherwise(request, response);
-      this.#serve(operation, url.slice(path.length + 1), request, response).catch((error: unknown) =>
+      const target = { operation, path, query: url.slice(path.length + 1) };
+      this.#serve(target, request, response, httpConnection).catch((error: unknown) =>
         this.#fail(request, response, this.#toFailure(error, "")),
       );
     };
@@ -112,7 +119,13 @@ export class LockApi {
     cancelTimer();
   }
 
-  async #serve(operation: Operation, query: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #serve(
+    target: Target,
+    request: IncomingMessage,
+    response: ServerResponse,
+    httpConnection: HttpConnection,
+  ): Promise<void> {
+    const { operation, query } = target;
     const options = this.#options;
     const connection = connectionOf(request.socket);
     const body = await readBody(request);
@@ -120,19 +133,21 @@ export class LockApi {
     admitPage(options, request, response);
     if (request.method === "OPTIONS" && request.headers.origin !== undefined)
       return void response.writeHead(204, PREFLIGHT_HEADERS).end();
-    if (request.method !== operation.method) {
-      response.setHeader("allow", operation.method);
+    const methods = operation.method === "GET" ? ["GET", "HEAD"] : [operation.method];
+    if (!methods.includes(request.method ?? "")) {
+      response.setHeader("allow", methods.join(", "));
       throw refusal(405, "BAD_OPTION", `This path needs the method ${operation.method}, not ${request.method}.`);
     }
     const tokenName = authorize(options, request, connection, []);
-    const call = operation.parse(operation.method === "GET" ? parseQuery(body, query) : parseBody(body, query));
+    const call = operation.parse(
+      operation.method === "GET" ? parseQuery(body, query) : parseBody(body, query, request),
+    );
     const authorizeCall = (): unknown => authorize(options, request, connection, call.locks);
     authorizeCall();
     this.#requireService();
 
-    const waitQuota = operation.method === "GET" ? this.#observeQuota : this.#waitQuota;
-    const quota = call.waits ? waitQuota : this.#callQuota;
-    quota.add(connection.countedAddress, tokenName);
+    const quota = this.#quotas[classify(target, call)];
+    const leaveQuota = quota.add(httpConnection, connection.countedAddress, tokenName);
     this.#openCount += 1;
     try {
       const { body: reply, decline } = await this.#run(call, connection, tokenName, authorizeCall);
@@ -145,7 +160,7 @@ export class LockApi {
         throw new HttpFailure(failure.status, { ...failure.body, outcome: "unknown" });
       if (failure !== null) throw failure;
     } finally {
-      quota.remove(connection.countedAddress, tokenName);
+      leaveQuota();
       if (--this.#openCount === 0) this.#onDrained();
     }
   }
@@ -211,6 +226,11 @@ export class LockApi {
     this.replies.set(status, (this.replies.get(status) ?? 0) + 1);
     send(response, { status, type: "application/json", body: `${JSON.stringify(body)}\n` });
   }
+}
+
+function classify({ operation, path }: Target, { waits }: LockCall): RequestKind {
+  if (waits) return operation.method === "GET" ? "observer" : "waiter";
+  return HOLDER_PATHS.has(path) ? "holder" : "other";
 }
 
 function stoppingFailure(): HttpFailure {

@@ -1,7 +1,7 @@
 /** What the operations of docs/reference/locks.openapi.yaml have in common. */
-import { argument } from "@quorate/base";
+import type { argument } from "@quorate/base";
 import type { Quorate } from "@quorate/sdk";
-import { badRequest } from "./failures.ts";
+import { checkFields } from "./check-fields.ts";
 import type { LockObservers } from "./observers.ts";
 
 /** For how long a request that does not wait for a lock waits for the cluster. That covers several elections. */
@@ -45,13 +45,5 @@ export function operation<Fields>(
   rules: Readonly<Record<keyof Fields, argument.ArgumentRule>>,
   createCall: (fields: Fields) => LockCall,
 ): Operation {
-  const rule = argument.exactFields(rules);
-  return {
-    method,
-    parse(input) {
-      const expected = rule(input);
-      if (expected !== "") throw badRequest(`The ${method === "GET" ? "query" : "body"} must be ${expected}.`);
-      return createCall(input as Fields);
-    },
-  };
+  return { method, parse: (input) => createCall(checkFields(input, rules) as Fields) };
 }

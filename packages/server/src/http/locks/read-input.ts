@@ -1,12 +1,13 @@
 /** Reads the fields of a request for locks: the JSON body of a POST, or the query of a GET. */
 import type { IncomingMessage } from "node:http";
 
+import { showFieldName } from "./check-fields.ts";
 import { badRequest, refusal } from "./failures.ts";
+import { parseJson } from "./parse-json.ts";
 
 /** Enough for 16 names of 256 characters, even if each character is escaped. */
 const BODY_BYTES_MAX = 32 * 1_024;
 const BODY_MS_MAX = 5_000;
-const UTF8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Returns null if the caller has disconnected. Rejects if the body is too large or too slow. */
 export function readBody(request: IncomingMessage): Promise<Buffer | null> {
@@ -35,14 +36,9 @@ export function readBody(request: IncomingMessage): Promise<Buffer | null> {
 }
 
 /** Ignores the content type, because `curl -d` and Python's `urllib` call every body a form. */
-export function parseBody(body: Buffer, query: string): unknown {
+export function parseBody(body: Buffer, query: string, { headers }: IncomingMessage): unknown {
   if (query !== "") throw badRequest("A POST takes no query. Send its fields as JSON in the body.");
-  try {
-    return JSON.parse(UTF8.decode(body));
-  } catch {
-    // The parser's message would quote the body, which may have an id.
-    throw badRequest('The body is not JSON in UTF-8. Send an object such as {"lock": "report", "ttlMs": 30000}.');
-  }
+  return parseJson(body, headers["content-encoding"]);
 }
 
 export function parseQuery(body: Buffer, query: string): unknown {
@@ -53,8 +49,10 @@ export function parseQuery(body: Buffer, query: string): unknown {
   } catch {
     throw badRequest("The query is not percent-encoded UTF-8. Encode the name of the lock, and write % as %25.");
   }
-  const parameters = new URLSearchParams(query);
-  const fields = Object.fromEntries(parameters);
-  if (Object.keys(fields).length < parameters.size) throw badRequest("The query has a field twice. Send each once.");
-  return fields;
+  const fields = new Map<string, string>();
+  for (const [name, value] of new URLSearchParams(query)) {
+    if (fields.has(name)) throw badRequest(`The query has the field ${showFieldName(name)} twice. Send it once.`);
+    fields.set(name, value);
+  }
+  return Object.fromEntries(fields);
 }
