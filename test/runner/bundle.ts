@@ -133,22 +133,16 @@ export async function bundle(processes: readonly (readonly string[])[], options:
     writeFileSync(path, importAll(modules));
     return path;
   });
-  const buildPrograms = (paths: string[], splitting: boolean) =>
-    build({
-      ...COMMON_OPTIONS,
-      entryPoints: paths,
-      outdir: options.folder,
-      outExtension: { ".js": ".mjs" },
-      splitting,
-      chunkNames: "shared/[hash]",
-      sourcemap: options.hasSourceMap,
-      banner: { js: bannerOf(options) },
-    });
-  // A copy of the shared code in each program would be 400 MB, and take a minute. But the simulator's reports name the
-  // file of a caller, and its tests expect their own there, so each of their programs is one file.
-  const { whole = [], split = [] } = Object.groupBy(entryPoints, (_path, index) =>
-    processes[index]![0]!.startsWith(join(TEST_FOLDER, "sim", "/")) ? "whole" : "split",
-  );
-  await Promise.all([buildPrograms(whole, false), buildPrograms(split, true)]);
+  await build({
+    ...COMMON_OPTIONS,
+    entryPoints,
+    outdir: options.folder,
+    outExtension: { ".js": ".mjs" },
+    // A copy of the shared code in each program would be 400 MB, and take a minute.
+    splitting: true,
+    chunkNames: "shared/[hash]",
+    sourcemap: options.hasSourceMap,
+    banner: { js: bannerOf(options) },
+  });
   return entryPoints.map((path) => path.replace(/\.js$/u, ".mjs"));
 }

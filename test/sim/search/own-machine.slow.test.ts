@@ -1,9 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cbor, decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
-import { fromReducer, type MachineDefinition, recordImage, recordRestore, type Shape } from "@quorate/machine";
-import type { Quorate } from "@quorate/sdk";
-import { type ApplicationFault, type Failure, type LoadTools, findFailure, tracePage } from "@quorate/sim";
+import { type Quorate, QuorateError } from "quorate";
+import {
+  cbor,
+  decodeCbor,
+  encodeCbor,
+  fromReducer,
+  type MachineDefinition,
+  recordImage,
+  recordRestore,
+  type Shape,
+} from "quorate/machine";
+import { type ApplicationFault, type Failure, type LoadTools, findFailure } from "quorate/sim";
+import { tracePage } from "../../../sim/src/search/page/trace-page.ts";
+import { withSourceLines } from "../source-lines.ts";
 
 /**
  * Finds a bug in a state machine. Two clients send it one command after the other.
@@ -74,7 +84,10 @@ test("if replicas return different results, the report shows the command and bot
     failure.witness,
     /^node \d returned \{receipt: \d+\} for the command bank \{to: "ben", amount: 1\} in slot \d+, but node \d returned \{receipt: \d+\}$/u,
   );
-  assert.match(textsOf(failure, "call")[0], /^bank\.call\(\{to: "ben", amount: 1\}\) \(.*own-machine.+:\d+\)$/u);
+  assert.match(
+    withSourceLines(textsOf(failure, "call")[0], import.meta.filename),
+    /^bank\.call\(\{to: "ben", amount: 1\}\) \(«.*\.call\(command\(count\)\).*»\)$/u,
+  );
   const page = tracePage(failure, failure.trace);
   assert.match(page, /class="words"[^>]*>bank\.call\(\{to: &quot;ben&quot;/u, "the lane of a client shows it");
 });

@@ -9,9 +9,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { promisify, types } from "node:util";
-import { readRepro, findFailure, writeFailure } from "@quorate/sim";
-import { fromReducer } from "@quorate/machine";
 import * as fc from "fast-check";
+import { fromReducer } from "quorate";
+import { readRepro, findFailure, writeFailure } from "quorate/sim";
+import { withSourceLines } from "../source-lines.ts";
 
 const ONE_RUN = { faults: [], seeds: 1, seconds: 1, settleSeconds: 0, print() {} };
 const runAlone = (client, options = {}) => findFailure({ ...ONE_RUN, nodes: 1, clients: [client], ...options });
@@ -110,7 +111,10 @@ test("the Date constructor is replaced only for the code of a run, where a store
 
 test("real I/O fails with its line", async () => {
   const starting = await runAlone(async () => void execFileSync(process.execPath, ["-v"]));
-  assert.match(starting.failure.witness, /starts a real process or thread at \S+\.test\.ts(?:\.mjs)?:\d+/u);
+  assert.match(
+    withSourceLines(starting.failure.witness, import.meta.filename),
+    /starts a real process or thread at «.*\["-v"\]/u,
+  );
 });
 
 test("a reducer reads the time of the leader, as on a real node", async () => {
@@ -163,8 +167,8 @@ test("a drawn value shrinks, and the failure is saved with its picture and repla
   }
   const { failure } = await runAlone(client, { shrinkSeconds: Infinity });
   assert.match(
-    failure.text,
-    /^U1 in seed 1: 0,0,0\n.* client 1 draws \[0,0,0\].*\n.* client 1: kv\.put\("list", "0,0,0"\) → .*\(\S+\.test\.ts(?:\.mjs)?:\d+\)$/u,
+    withSourceLines(failure.text, import.meta.filename),
+    /^U1 in seed 1: 0,0,0\n.* client 1 draws \[0,0,0\] +\(«const list = draw\(.*»\)\n.* client 1: kv\.put\("list", "0,0,0"\) → .*\(«const isStored = .*»\)$/u,
   );
   const folder = mkdtempSync(join(tmpdir(), "quorate-failure-"));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -182,6 +186,9 @@ test("a long report keeps the calls and notes with the id that the invariant nam
   }
   const invariants = [async () => '"seat 3." is wrong'];
   const { failure } = await findFailure({ clients: [client], invariants, faults: [], nodes: 1, shrinkSeconds: 0 });
-  assert.match(failure.text, /put\("seat 3\.".*\n.*client 1 mails the ticket for seat 3\. +\(\S+\.test\.ts/u);
+  assert.match(
+    withSourceLines(failure.text, import.meta.filename),
+    /put\("seat 3\.".*\(«await q\.kv\.put\(`seat .*\n.*client 1 mails the ticket for seat 3\. +\(«note\(`mails /u,
+  );
   assert.doesNotMatch(failure.text, /seat 20/u);
 });
