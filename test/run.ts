@@ -106,7 +106,8 @@ if (flags.jobs !== undefined && !/^[1-9]\d*$/u.test(flags.jobs))
 const seed = CHOSEN_SEED ?? (flags.fresh ? randomInt(2 ** 30) : undefined);
 if (seed !== undefined) process.env["QUORATE_SEED"] = String(seed);
 
-process.env["QUORATE_ABRIDGED"] = flags.slow && !flags.release ? "1" : "0";
+const isAbridged = flags.slow && !flags.release;
+process.env["QUORATE_ABRIDGED"] = isAbridged ? "1" : "0";
 
 // Each Node process parses the certificates in `NODE_EXTRA_CA_CERTS` when it starts, which can take
 // 0.2 s. Only `npm install` needs them (see release/installed.ts).
@@ -143,7 +144,7 @@ const passedFiles = new Set<string>();
 async function runLane(laneFiles: readonly string[], concurrency: number, isInBackground = false) {
   // In the background, a process may get less than a tenth of a core.
   const timeoutMs = PROCESS_TIMEOUT_MS * (isInBackground ? 4 : 1);
-  const processes = planProcesses(laneFiles);
+  const processes = planProcesses(laneFiles, isAbridged);
   const measuresEachFile = flags.times;
   const programs = await bundle(processes, { folder, execArgv, hasSourceMap, timeoutMs, timesLog, measuresEachFile });
   const lane = join(folder, isInBackground ? "background" : "foreground");

@@ -8,6 +8,7 @@ import { isUnitTest, TEST_FOLDER, tierOf } from "./find.ts";
 
 const QUICK_FILES_PER_PROCESS_MAX = 100;
 const SLOW_FILES_PER_PROCESS_MAX = 20;
+const ABRIDGED_FILES_PER_PROCESS_MAX = 36;
 /** Hooks of a file, what it awaits while it loads, and its changes to the process would affect the tests of other files. */
 const NEEDS_OWN_PROCESS =
   /^(?:before|after)(?:Each)?\(|^(?:(?:const|let) .* = \(?)?await |\bprocess\.(?:chdir\(|env\[.*\] = )/mu;
@@ -48,10 +49,18 @@ export function isInRealTime(file: string): boolean {
   return !VIRTUAL_CLUSTER.test(source) || REAL_PARTS.test(source);
 }
 
-function canShare(file: string): boolean {
-  if (rankOf(file) < LONG_FILES.length) return false;
+/** @param isAbridged - no file in virtual time is long then. */
+function canShare(file: string, isAbridged: boolean): boolean {
+  if (rankOf(file) < LONG_FILES.length && !(isAbridged && tierOf(file) === "slow")) return false;
   if (isInRealTime(file)) return false;
   return !NEEDS_OWN_PROCESS.test(readFileSync(file, "utf8"));
+}
+
+/** Files of one kind run mostly the same code. */
+function kindOf(file: string): string {
+  // A process that ran both the built simulator and its source would have to optimize both.
+  const usesBuiltSimulator = readFileSync(file, "utf8").includes('from "quorate/sim"');
+  return `${nameOf(file).split("/")[0]} ${tierOf(file)} ${usesBuiltSimulator}`;
 }
 
 /** Returns the files of shard `number`, from 1 to `count`. Whole processes are dealt out, so the long ones spread evenly. */
@@ -63,16 +72,17 @@ export function selectShard(files: readonly string[], number: number, count: num
 }
 
 /** Returns the files of each process, in the order in which the processes start. */
-export function planProcesses(files: readonly string[]): string[][] {
+export function planProcesses(files: readonly string[], isAbridged: boolean = false): string[][] {
   const processes: string[][] = [];
   const lastOfKind = new Map<string, string[]>();
   for (const file of files) {
-    if (!canShare(file)) {
+    if (!canShare(file, isAbridged)) {
       processes.push([file]);
       continue;
     }
-    const kind = `${nameOf(file).split("/")[0]} ${tierOf(file)}`;
-    const filesMax = tierOf(file) === "quick" ? QUICK_FILES_PER_PROCESS_MAX : SLOW_FILES_PER_PROCESS_MAX;
+    const kind = kindOf(file);
+    const slowFilesMax = isAbridged ? ABRIDGED_FILES_PER_PROCESS_MAX : SLOW_FILES_PER_PROCESS_MAX;
+    const filesMax = tierOf(file) === "quick" ? QUICK_FILES_PER_PROCESS_MAX : slowFilesMax;
     const last = lastOfKind.get(kind);
     if (last !== undefined && last.length < filesMax) last.push(file);
     else {
