@@ -27,8 +27,8 @@ export const LEASES: readonly Removal[] = [
     patches: [
       {
         file: "packages/lock/src/machine/deadline.ts",
-        anchor: "return isForLocks ? request : null;",
-        replacement: "return isForLocks || locks.length > 0 ? request : null;",
+        anchor: "return isForLocks(request, locks) ? request : null;",
+        replacement: "return isForLocks(request, locks) || locks.length > 0 ? request : null;",
       },
     ],
     test: MODEL,

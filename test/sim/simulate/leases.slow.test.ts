@@ -43,6 +43,18 @@ test("a lease outlives its client without being a leak, and counts as a lock tha
   assert.doesNotMatch(lines.join("\n"), /leak/u);
 });
 
+test("a client can withdraw by a requestId from crypto.randomUUID(), and the story shows that", async () => {
+  async function client(q) {
+    const requestId = crypto.randomUUID();
+    await q.lock.lease("door", { ttlMs: 60_000, requestId });
+    assert.equal(await q.lock.withdraw("door", { requestId }), true);
+    await q.lock.lease("door", { ttlMs: 60_000, requestId });
+  }
+  const { failure } = await findFailure({ ...ONE_RUN, clients: [client] });
+  assert.match(failure.witness, /the request with this requestId has ended/u);
+  assert.match(failure.text, /lock\.withdraw\("door", .*true/u);
+});
+
 test("a pause outlasts a lease under which a client writes without a fence, and the story shows the lease", async () => {
   let acknowledged = 0;
   async function client(q) {

@@ -1,17 +1,35 @@
 import type { CallFrame, ClientFrame, Dial, ErrorFrame } from "@quorate/client";
+import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
+import { machineNameOf } from "@quorate/machine";
 import type { Observer } from "../../world/facts/observer.ts";
 
 /**
  * Wraps a dialler so that observers see each request of a client before it is sent.
  *
  * @param client - the id of the client, or of the node that runs it.
+ * @param tokenName - the name of the client's token. Empty if it has none.
  */
-export function observedDial(dial: Dial, observer: Pick<Observer, "requestSent">, client: number): Dial {
+export function observedDial(
+  dial: Dial,
+  observer: Pick<Observer, "requestSent">,
+  client: number,
+  tokenName: string = "",
+): Dial {
   return withFrameObserver(dial, (frame) => {
     if (frame.kind !== "call") return;
     const { session, number, machine, command, group } = frame;
-    observer.requestSent(client, session, number, machine, command, group);
+    const isRenamed = tokenName !== "" && machineNameOf(machine) === LOCK_MACHINE;
+    const expected = isRenamed ? withTokenName(command, tokenName) : command;
+    observer.requestSent(client, session, number, machine, expected, group);
   });
+}
+
+/** Returns a lock command as the log must get it: the node writes the token's name into its requester (lock rule 13). */
+function withTokenName(bytes: Uint8Array, tokenName: string): Uint8Array {
+  const codec = lockMachine.codecs.command;
+  const command = codec.decode(bytes);
+  if (!("requester" in command) || command.requester === undefined) return bytes;
+  return codec.encode({ ...command, requester: { ...command.requester, tokenName } });
 }
 
 /** Wraps a dialler so that `observe` is called with each copy of a call that a node refuses without asking the log. */

@@ -224,7 +224,12 @@ export class SimulatedClient {
     const openSocket = createClientOpener(world.world, this);
     const credential = usesTokens(world.config) ? this.#token : "";
     const dial = dialOver({ clock: this.process.clock, cluster: CLUSTER, credential, openSocket });
-    const observed = observedDial(credential === "" ? dial : createProvingDial(dial), world.observer, this.id);
+    const observed = observedDial(
+      credential === "" ? dial : createProvingDial(dial),
+      world.observer,
+      this.id,
+      credential,
+    );
     return withRefusalObserver(observed, (call, { message }) =>
       world.groups[call.group - MAIN_GROUP]?.checks?.refusals.copyRefused(call, message),
     );

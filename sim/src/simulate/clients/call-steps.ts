@@ -1,6 +1,6 @@
 /** Turns the calls that one life makes to Quorate into steps for faults, and into events of the story. */
 import { QuorateError } from "@quorate/base";
-import { HeldLock, type Lease } from "@quorate/lock";
+import { decodeLeaseId, HeldLock, type Lease, type WithdrawOptions } from "@quorate/lock";
 import type { ClientMachine } from "../../world/virtual-world.ts";
 import { findKey } from "../story/call-hints.ts";
 import { describeBeginning, noteCall, noteError, noteJob, noteResult } from "./call-notes.ts";
@@ -162,6 +162,10 @@ export class CallSteps implements CallWatcher {
     const { leases } = this.#steps;
     if (call.shape === "lock.lease") this.#stage.story.count(COUNTED.locksHeld);
     if (call.shape === "lock.lease" || call.shape === "lock.extend") leases.set((result as Lease).id, result as Lease);
+    if (call.shape === "lock.withdraw") {
+      const secret = (call.values[1] as WithdrawOptions).requestId.replaceAll("-", "").toLowerCase();
+      for (const id of leases.keys()) if (decodeLeaseId(id).secret === secret) leases.delete(id);
+    }
     if (call.shape !== "lock.release") return;
     if (result === true) leases.delete(call.values[0] as string);
     else this.#loseLease(call, event);

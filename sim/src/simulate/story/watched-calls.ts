@@ -56,7 +56,7 @@ const WRITES = new Set(
   ),
 );
 const OTHER_CALLS = new Set("acquire barrier count get range read tryAcquire withLock".split(" "));
-const LEASE_CALLS = new Set(["lock.lease", "lock.extend", "lock.release"]);
+const LEASE_CALLS = new Set(["lock.lease", "lock.extend", "lock.release", "lock.withdraw"]);
 const TAKES_CALLBACK = new Set(["schedule", "transact", "withLock", "work"]);
 const TAKES_DEFINITION = new Set(["actor", "keyed", "machine", "queue", "room", "table"]);
 const TAKES_TRANSACTION_PARTS = /(?:^|\.)transaction\.(?:when|do|otherwise)$/u;

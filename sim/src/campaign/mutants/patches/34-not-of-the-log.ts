@@ -38,8 +38,8 @@ export const notOfTheLog: readonly Mutant[] = [
     patches: [
       {
         file: "packages/lock/src/machine/machine.ts",
-        anchor: "return lockImage({ requests: [...this.#table.requests.values()],",
-        replacement: "return lockImage({ requests: [...this.#table.requests.values()].reverse(),",
+        anchor: "return lockImage({ requests,",
+        replacement: "return lockImage({ requests: requests.toReversed(),",
       },
     ],
     expects: ["D3", "D5", "I4"],

@@ -7,8 +7,8 @@ export const grantToTheDead: readonly Mutant[] = [
     patches: [
       {
         file: "packages/lock/src/machine/grant.ts",
-        anchor: "if (!context.sessionLives(request.session)) {",
-        replacement: "if (request.session < 0 && !context.sessionLives(request.session)) {",
+        anchor: "if (!hasLivingCopy(request, context)) {",
+        replacement: "if (request.session < 0 && !hasLivingCopy(request, context)) {",
       },
       {
         file: "packages/lock/src/machine/machine.ts",

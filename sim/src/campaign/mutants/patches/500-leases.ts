@@ -67,8 +67,8 @@ export const leaseBugs: readonly Mutant[] = [
   {
     ...bug("504", "locks", ["Q7"], "A restored cluster extends the leases of its backup (lock rule 11).", [
       MACHINE,
-      "this.#imageRevision !== revision)",
-      "this.#imageRevision > revision)",
+      "this.#imageRevision !== revision;",
+      "this.#imageRevision > revision;",
     ]),
     guarantee: LOST,
   },
