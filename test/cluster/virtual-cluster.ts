@@ -21,6 +21,15 @@ export function startCluster(scope: Scope, options: ClusterOptions = {}): Promis
 /** Creates the machines of a cluster, but starts no node. */
 export function createCluster(scope: Scope, options: ClusterOptions = {}): VirtualCluster {
   const world = options.world ?? new VirtualWorld(options);
-  scope.after(() => world.close());
+  closeAfter(scope, world);
   return new VirtualCluster(world, options);
+}
+
+/**
+ * Closes the world at the end of `scope`, and lets go of it. Node keeps the hooks of all tests until the process ends,
+ * and each full garbage collection would walk through all their clusters.
+ */
+export function closeAfter(scope: Scope, world: { close(): void }): void {
+  const held = [world];
+  scope.after(() => held.pop()!.close());
 }

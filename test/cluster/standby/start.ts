@@ -3,20 +3,21 @@ import { createLogChecker } from "../../../sim/src/campaign/invariants/log-check
 import { counter, Ledger } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { TwoSites, type TwoSitesOptions } from "../../../sim/src/campaign/scenarios/standby/two-sites.ts";
 import { VirtualWorld } from "../../../sim/src/world/virtual-world.ts";
+import { closeAfter } from "../virtual-cluster.ts";
 
 export type { TwoSites };
 
 /** Starts two sites with a standby that is ready. They end with the test. */
 export function startTwoSites(t: { after(cleanUp: () => void): void }, options: TwoSitesOptions): Promise<TwoSites> {
   const world = new VirtualWorld(options);
-  t.after(() => world.close());
+  closeAfter(t, world);
   return new TwoSites(world, { machines: [counter], ...options }).start();
 }
 
 /** Like `startTwoSites`, but the test also fails if a log breaks an invariant of the simulator. */
 export async function startCheckedSites(...[t, options]: Parameters<typeof startTwoSites>): Promise<TwoSites> {
   const sites = await startTwoSites(t, { ...options, setup: { createChecker: createLogChecker } });
-  t.after(() => assert.equal(sites.world.violation, null));
+  closeAfter(t, { close: () => assert.equal(sites.world.violation, null) });
   return sites;
 }
 
