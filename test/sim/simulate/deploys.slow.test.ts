@@ -8,7 +8,7 @@ const accountsWith = (migrations) =>
   room({ name: "accounts", state: { sum: 0 }, migrations, methods: { add: (c, cents) => (c.state.sum += cents) } });
 const accounts = accountsWith({});
 
-function run(migrate) {
+function run(migrate, options = { shrinkSeconds: 0 }) {
   const transfer = (q) =>
     q.transact((tx) => {
       tx.room(accounts).at("ann").add(-5);
@@ -33,6 +33,7 @@ function run(migrate) {
     seeds: 1,
     seconds: 1,
     settleSeconds: 1,
+    ...options,
   });
 }
 
@@ -62,7 +63,7 @@ test("methods get the date, clones of drafts, and random numbers that the seed r
 
 test("a migration that loses money, or throws on a stored room, fails the run", async () => {
   assert.match(
-    (await run((old) => ({ sum: Math.max(0, old.sum) }))).failure.text,
+    (await run((old) => ({ sum: Math.max(0, old.sum) }), {})).failure.text,
     /the sum is \d+\n.*deploy of deploys\[0\]/su,
   );
   assert.match((await run((old) => old.missing.sum)).failure.witness, /deploys\[0\] is refused.*cannot be migrated/u);
@@ -72,7 +73,12 @@ test("a method that puts an object in two places fails in a simulation too", asy
   const pick = (c) => void (c.state.current = c.state.orders[0]);
   const shops = room({ name: "shops", state: { orders: [{}], current: null }, methods: { pick } });
   const options = { app: { shops }, clients: [], faults: ["kill"], seconds: 0, settleSeconds: 0, seeds: 2 };
-  const { failure } = await findFailure({ ...options, begin: (q) => q.room(shops).at("a").pick(), print() {} });
+  const { failure } = await findFailure({
+    ...options,
+    begin: (q) => q.room(shops).at("a").pick(),
+    shrinkSeconds: 0,
+    print() {},
+  });
   assert.match(failure.witness, /cannot be stored at both .*"orders".*"current"/u);
 });
 

@@ -108,8 +108,9 @@ test("a machine that throws, one that is not deterministic, and a client that ke
           () => undefined,
           () => undefined,
         );
-    return (await findFailure({ machines: [rooms], clients: [client], faults: [], seeds: 1, seconds: 0 })).failure
-      ?.invariant;
+    return (
+      await findFailure({ machines: [rooms], clients: [client], faults: [], seeds: 1, seconds: 0, shrinkSeconds: 0 })
+    ).failure?.invariant;
   };
   assert.equal(await find(() => assert.fail("broken")), "X3");
   assert.equal(await find(() => [++counted, null]), "D5");
@@ -139,6 +140,7 @@ test("an effect that its target always refuses is a failure", async () => {
     clients: [],
     faults: [],
     seconds: 0,
+    shrinkSeconds: 0,
     nodes: 1,
   });
   assert.match(
