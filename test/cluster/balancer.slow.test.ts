@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sampleRows } from "../abridged.ts";
 import { startCluster, type VirtualCluster, type VirtualNode } from "./virtual-cluster.ts";
 
 const HOLDERS = 30;
@@ -11,11 +12,14 @@ const OUTAGE_MS = 14_000;
 const vanish = (_: VirtualCluster, node: VirtualNode): void => node.losePower();
 const cutOff = (cluster: VirtualCluster, node: VirtualNode): void => void cluster.world.cut(node, cluster.others(node));
 
-for (const { what, isLeader, fail } of [
-  { what: "a follower's machine vanishes", isLeader: false, fail: vanish },
-  { what: "the leader's machine vanishes", isLeader: true, fail: vanish },
-  { what: "a follower is cut off from its peers", isLeader: false, fail: cutOff },
-]) {
+for (const { what, isLeader, fail } of sampleRows(
+  [
+    { what: "a follower's machine vanishes", isLeader: false, fail: vanish },
+    { what: "the leader's machine vanishes", isLeader: true, fail: vanish },
+    { what: "a follower is cut off from its peers", isLeader: false, fail: cutOff },
+  ],
+  2,
+)) {
   test(`clients behind a balancer keep their locks when ${what}`, async (t) => {
     const cluster = await startCluster(t);
     const { world } = cluster;

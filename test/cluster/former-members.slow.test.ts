@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sampleRows } from "../abridged.ts";
 import { startCluster, type VirtualCluster, type VirtualNode } from "./virtual-cluster.ts";
 
 const DAY_MS = 86_400_000;
@@ -21,10 +22,10 @@ async function killAndRemove(cluster: VirtualCluster, node: VirtualNode): Promis
   return cluster.others(node);
 }
 
-for (const [side, id] of [
+for (const [side, id] of sampleRows([
   ["dials", 1],
   ["is dialled", 4],
-] as const) {
+] as const)) {
   test(`a forgotten node that ${side} learns of its removal, and can be added again`, async (t) => {
     const cluster = await startCluster(t, OPTIONS);
     const gone = cluster.node(id);

@@ -8,6 +8,7 @@ import { fromReducer } from "@quorate/machine";
 import { liveConfig } from "../../packages/sdk/src/recipes/live-config.ts";
 import { rateLimiter } from "../../packages/sdk/src/recipes/rate-limiter.ts";
 import type { RoomEvent } from "../../packages/sdk/src/rooms-watch.ts";
+import { sampleRows } from "../abridged.ts";
 import { backUp, raiseTokens, startEmpty } from "./replace-cluster.ts";
 import { startCluster, type VirtualClient, type VirtualCluster } from "./virtual-cluster.ts";
 
@@ -195,7 +196,7 @@ const REPLACEMENTS: {
   { how: "restored", prepare: backUp },
 ];
 
-for (const { how, prepare } of REPLACEMENTS)
+for (const { how, prepare } of sampleRows(REPLACEMENTS, 2))
   test(`a client tells its watchers when its cluster is ${how}`, async (t) => {
     const cluster = await startCluster(t, { nodes: 1, groups: 3, machines: [note, rooms] });
     const { world } = cluster;

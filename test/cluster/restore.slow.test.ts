@@ -57,7 +57,7 @@ async function assertWhole(copy: VirtualCluster): Promise<void> {
   assert.equal((await (await save(q, copy))()).length, 1 + groups.length + 1);
 }
 
-for (const nodes of sampleRows([1, 2, 6], 2))
+for (const nodes of sampleRows([1, 2, 6]))
   test(`a backup of five nodes with zones, five replicas and a leaving node is a whole cluster on ${nodes}`, async (t) => {
     const { cluster, q } = await startBank(t, { nodes: 5, perNode: ({ id }) => ({ site: `s${id}`, zone: "z" }) });
     await cluster.world.sleep(2_000);
@@ -69,10 +69,10 @@ for (const nodes of sampleRows([1, 2, 6], 2))
     await assertWhole(await (await restore(t, cluster, await save(q, cluster), { nodes })).start());
   });
 
-for (const [where, perNode] of [
+for (const [where, perNode] of sampleRows([
   ["without sites", {}],
   ["in the primary site alone", { site: "west" }],
-] as const)
+] as const))
   test(`a backup from after a failover is a whole cluster ${where}`, async (t) => {
     const sites = await startTwoSites(t, { mode: "protection", hasArbiter: false });
     losePrimary(sites);
@@ -106,7 +106,7 @@ async function startFragileBank(t: TestContext) {
   return { ...bank, doomed, loseGroup: () => doomed.forEach((node) => node.losePower()) };
 }
 
-for (const isEntangled of [false, true])
+for (const isEntangled of sampleRows([true, false]))
   test(`a save ${isEntangled ? "with" : "without"} a pause waits for a silent group as long as it may, and then names the flag`, async (t) => {
     const { cluster, world, q, b, c, doomed, loseGroup } = await startFragileBank(t);
     if (isEntangled) await q.atomic().call(b, 1).call(c, 1).commit();

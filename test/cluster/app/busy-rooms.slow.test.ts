@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { room } from "@quorate/app";
 import { lowerKnobs } from "@quorate/base";
 import { hang, spend } from "../../../sim/src/world/runners.ts";
+import { sampleRows } from "../../abridged.ts";
 import { startApp } from "./app-cluster.ts";
 
 /** The only keyed group of a cluster with `groups: 1`. */
@@ -57,11 +58,14 @@ async function start(t, options = {}) {
 const times = (count, make) => Array.from({ length: count }, (_, index) => make(index));
 const oneTo = (count) => times(count, (index) => index + 1);
 
-for (const { what, ms, warmsUp } of [
-  { what: "a method that has never run", ms: 150, warmsUp: false },
-  { what: "a method that was cheap so far", ms: 150, warmsUp: true },
-  { what: "a method of the slow runner", ms: 400, warmsUp: false },
-])
+for (const { what, ms, warmsUp } of sampleRows(
+  [
+    { what: "a method that has never run", ms: 150, warmsUp: false },
+    { what: "a method that was cheap so far", ms: 150, warmsUp: true },
+    { what: "a method of the slow runner", ms: 400, warmsUp: false },
+  ],
+  2,
+))
   test(`a room that is busy with ${what} keeps its order, and delays no other room of its client`, async (t) => {
     const { one, world, assertPrompt } = await start(t);
     if (warmsUp) await Promise.all(times(200, () => one.at("warm").work(0)));

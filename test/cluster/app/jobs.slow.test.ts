@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { queue, room, typed } from "@quorate/app";
 import { operation } from "@quorate/kv";
 import { deleteJob, JobKeys, jobName, jobQueue, listJobs, QUEUES_PREFIX } from "@quorate/sdk";
+import { sampleRows } from "../../abridged.ts";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect, startApp } from "./app-cluster.ts";
 
@@ -129,7 +130,7 @@ for (const { ending, attemptsMax, done } of [
   });
 }
 
-for (const attemptsMax of [2, 3, 5]) {
+for (const attemptsMax of sampleRows([2, 3, 5])) {
   test(`jobs that kill their process fail alone, also beside another queue, in ${attemptsMax} attempts`, async (t) => {
     const cluster = await startCluster(t);
     const q = cluster.connect();

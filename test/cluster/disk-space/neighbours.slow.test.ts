@@ -1,6 +1,7 @@
 /** How the account of a disk meets backups, reused segments and peers with larger disks. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sampleRows } from "../../abridged.ts";
 import { startCluster } from "../virtual-cluster.ts";
 
 const SEGMENT_BYTES = 256 * 1024;
@@ -100,7 +101,7 @@ test("segments that are kept for reuse are no reason for checkpoints", async (t)
   assert.ok(checkpointBytes() - bytesBefore < 2 * 64 * VALUE.length);
 });
 
-for (const remedy of ["space", "deletes"])
+for (const remedy of sampleRows(["space", "deletes"]))
   test(`a follower whose peers have outgrown its disk says so, and catches up after ${remedy}`, async (t) => {
     const { cluster, world, node, q, put } = await start(t, [60, 60, 10]);
     await node.stop();

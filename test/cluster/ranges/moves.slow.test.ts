@@ -206,7 +206,7 @@ test("the busiest group of an overloaded node splits at the middle of its load",
   assert.match((await rangesIn(ORDERS))[1]!.from, /key-000[4-6]$/u);
 });
 
-for (const victim of ["source", "target", "main"] as const) {
+for (const victim of sampleRows(["source", "target", "main"] as const)) {
   test(`a move of many slices ends although the leader of the ${victim} group dies`, async (t) => {
     const { cluster, world, quorate, operator, rangesIn } = await startRanges(t, {
       limits: { commandBytesMax: 1 << 20, segmentBytes: 4 << 20, unitBytesMax: 3 << 20 },

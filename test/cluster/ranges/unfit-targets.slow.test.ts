@@ -81,5 +81,5 @@ test("moves to full or stalled nodes lose no key, and afterwards no node has a q
     fc.property(fc.nat(1_000_000), fc.array(newNode, { minLength: 1, maxLength: 3 }), (seed, newNodes) =>
       t.test(JSON.stringify({ seed, newNodes }), (each) => grow(each, seed, newNodes)),
     ),
-    { numRuns: IS_ABRIDGED ? 2 : 10, plugins: [fc.unbiased()] },
+    { numRuns: IS_ABRIDGED ? 1 : 10, plugins: [fc.unbiased()] },
   ));

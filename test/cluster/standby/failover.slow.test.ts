@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { releaseTest, sampleRows } from "../../abridged.ts";
 import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites, statusOf } from "./start.ts";
 
-for (const mode of ["protection", "availability"] as const) {
+for (const mode of sampleRows(["protection", "availability"] as const)) {
   test(`in mode ${mode}, the standby takes over by itself, loses nothing, and keeps locks`, async (t) => {
     const sites = await startTwoSites(t, { mode, hasArbiter: true, rttMs: 80, failoverAfterMs: 3_000 });
     const ledger = await startLoad(sites);
@@ -101,7 +102,7 @@ test("in mode performance, a failover says what survives, ends sessions and watc
   assert.ok(unknownLock.signal.aborted || (await world.until(() => unknownLock.signal.aborted)));
 });
 
-test("a failover in the middle of a switchover loses nothing", async (t) => {
+releaseTest("a failover in the middle of a switchover loses nothing", async (t) => {
   const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, groups: 8, rttMs: 80 });
   const { world, west } = sites;
   const ledger = await startLoad(sites);

@@ -13,7 +13,7 @@ import { failOver, losePrimary, startLoad, startTwoSites, type TwoSites } from "
 type Pick = <T>(choices: readonly T[]) => T;
 type Nodes = TwoSites["east"];
 
-const RUNS = IS_ABRIDGED ? 4 : 60;
+const RUNS = IS_ABRIDGED ? 2 : 60;
 /** Longer than an election and a fall-back together, or than an automatic failover. */
 const SETTLE_MS = 12_000;
 const NOTICE_MS = 3_000;

@@ -6,7 +6,7 @@ import { refuseFewer } from "../../../packages/cli/src/topology/change.ts";
 import { judgeRestart } from "../../../packages/cli/src/topology/node/restart-verdict.ts";
 import { requireRemovable } from "../../../packages/cluster/src/admin/members/remove-node.ts";
 import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
-import { sampleRows } from "../../abridged.ts";
+import { releaseTest, sampleRows } from "../../abridged.ts";
 import { failOver, losePrimary, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
 
 type Node = TwoSites["east"][number];
@@ -32,6 +32,7 @@ async function restartOf(sites: TwoSites, { id }: Node): Promise<string> {
 }
 
 for (const [name, wait] of Object.entries(WAITS)) {
+  const declare = name === "readiness" ? test : releaseTest;
   for (const sizes of sampleRows([
     [1, 2],
     [1, 1],
@@ -40,7 +41,7 @@ for (const [name, wait] of Object.entries(WAITS)) {
     [3, 1],
   ] as const)) {
     for (const mode of sampleRows(["protection", "availability", "performance"] as const)) {
-      test(`${name} lets a rolling restart of ${sizes.join("+")} nodes end, in mode ${mode}`, async (t) => {
+      void declare(`${name} lets a rolling restart of ${sizes.join("+")} nodes end, in mode ${mode}`, async (t) => {
         const sites = await startTwoSites(t, { mode, hasArbiter: true, sizes });
         const ledger = await startLoad(sites);
         for (const node of sites.cluster.nodes) await wait(sites, node);
@@ -70,7 +71,7 @@ for (const [name, wait] of Object.entries(WAITS)) {
     assert.deepEqual(west.assembled.standby.findRisks(), []);
   });
 
-  test(`${name} waits neither for other standby nodes nor for the arbiter`, async (t) => {
+  void declare(`${name} waits neither for other standby nodes nor for the arbiter`, async (t) => {
     const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, sizes: [1, 3] });
     for (const node of sites.west) node.kill();
     const ledger = await startLoad(sites);

@@ -43,7 +43,7 @@ async function startUntil(t, step: (typeof STEPS)[number], options: Partial<TwoS
   return { sites, world, west, ledger, command };
 }
 
-for (const step of sampleRows(STEPS, 4)) {
+for (const step of sampleRows(STEPS)) {
   test(`a failover continues after all participants crash at the step "${step}"`, async (t) => {
     const { sites, world, west, ledger } = await startUntil(t, step);
     for (const node of west) node.losePower();
@@ -53,7 +53,7 @@ for (const step of sampleRows(STEPS, 4)) {
   });
 
   // The command asks the first node.
-  for (const victim of [0, 2]) {
+  for (const victim of sampleRows([0, 2])) {
     test(`a failover and its command succeed if participant ${victim} dies at the step "${step}"`, async (t) => {
       const { sites, west, ledger, command } = await startUntil(t, step);
       west[victim]!.losePower();

@@ -78,7 +78,7 @@ for (const [westCount, state] of sampleRows(
   });
 }
 
-for (const westCount of [1, 3]) {
+for (const westCount of sampleRows([1, 3])) {
   test(`a group continues from ${westCount} replicas that know of their removal`, async (t) => {
     const sites = await start(t, westCount);
     const isRemoved = (node: unknown) =>

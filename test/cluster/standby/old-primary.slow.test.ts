@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sampleRows } from "../../abridged.ts";
 import { failOver, startTwoSites } from "./start.ts";
 
-for (const mode of ["availability", "performance"] as const) {
+for (const mode of sampleRows(["availability", "performance"] as const)) {
   test(`in mode ${mode}, an old primary that reaches only the arbiter stops for good`, async (t) => {
     const sites = await startTwoSites(t, { mode, hasArbiter: true, sizes: [1, 1], groups: 1 });
     const { world, east, west } = sites;

@@ -55,10 +55,10 @@ async function start(t: Parameters<typeof startTwoSites>[0], options: Options = 
   return { sites, world, client, commit, countKept, operator, lose };
 }
 
-for (const [role, lost] of [
+for (const [role, lost] of sampleRows([
   ["coordinator", 0],
   ["participant", 1],
-] as const) {
+] as const)) {
   test(`the report names the keys of a transaction that its ${role} has lost, until it is cleared`, async (t) => {
     const { sites, world, commit, lose } = await start(t);
     const cut = cutFromStandby(sites, 2 + lost);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClusterMembers, NodeAccess } from "@quorate/cluster";
+import { releaseTest } from "../../../abridged.ts";
 import { startCluster } from "../../virtual-cluster.ts";
 
 const GROUPS = [1, 2, 3];
@@ -54,7 +55,7 @@ test("two nodes that are added at the same time both get a copy of every group",
   await assertVoters([1, 2, 3]);
 });
 
-test("a cluster grows from one node to three, one by one", async (t) => {
+releaseTest("a cluster grows from one node to three, one by one", async (t) => {
   const { members, join, assertVoters } = await start(t, 1);
   for (const id of [2, 3]) await join().then(() => members.add(id));
   await assertVoters([1, 2, 3]);
