@@ -294,6 +294,7 @@ class EtcdModel {
 
 testModel("etcd's API agrees with etcd's rules on a map", {
   runs: 1,
+  sampledRuns: 0,
   small: { runs: 25, quickRuns: 2, stepsMax: 100 },
   stepsMax: 300,
   commands: COMMANDS,

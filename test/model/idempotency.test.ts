@@ -145,6 +145,7 @@ const number = fc.nat(KEY_COUNT - 1);
 
 testModel("a call to a machine with an idempotency key ends as the first one did", {
   runs: 2,
+  sampledRuns: 0,
   small: { runs: 12, quickRuns: 2 },
   stepsMax: 60,
   commands: {

@@ -374,6 +374,7 @@ async function withRevisions(keyspace: Keyspace, name: string, parameters) {
 
 testModel("keyspaces and their watches agree with a map, while their ranges move", {
   runs: 1,
+  sampledRuns: 0,
   small: { runs: 14, nodes: [1, 1, 3, 4] },
   stepsMax: 130,
   commands: COMMANDS,

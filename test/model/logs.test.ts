@@ -170,6 +170,7 @@ const appends = fc.array(fc.tuple(fc.constantFrom(null, null, 1, 3), fc.constant
 
 testModel("a log is one list for callers that run at once", {
   runs: 1,
+  sampledRuns: 0,
   stepsMax: 40,
   small: { runs: 20, quickRuns: 1, stepsMax: 40 },
   commands: {

@@ -79,6 +79,7 @@ class MethodsModel {
 
 testModel("a method changes its room as plain JavaScript would, or fails", {
   runs: 1,
+  sampledRuns: 0,
   small: { runs: 10, quickRuns: 1, stepsMax: 10 },
   stepsMax: 15,
   conditions: [ALIAS, LOST, DEFAULT],

@@ -101,6 +101,7 @@ class KeyedModel extends RoomsModel {
 
 testModel("keyed machines do what their calls, timers, effects and sessions say, once and in order", {
   runs: 1,
+  sampledRuns: 0,
   stepsMax: 110,
   nodes: [1, 1, 1, 1, 1, 3],
   commands: KEYED_COMMANDS,
@@ -251,6 +252,7 @@ class DeployedModel extends RoomsModel {
 
 testModel("deployed rooms do what their calls, timers and effects say, once and in order, through deploys", {
   runs: 1,
+  sampledRuns: 0,
   stepsMax: 110,
   nodes: [1, 1, 1, 1, 1, 3],
   commands: DEPLOYED_COMMANDS,

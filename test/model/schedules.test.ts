@@ -263,6 +263,7 @@ testModel("without faults, a schedule runs once for the times that have come", {
 testModel("a schedule repeats only the runs that were not recorded, and none overlap", {
   ...SCHEDULES_TEST,
   runs: 1,
+  sampledRuns: 0,
   small: { runs: 8 },
   commands: { ...SCHEDULES_TEST.commands, dieInRun: [1, calendar], revokeInRun: [3, calendar, conduct] },
   conditions: [

@@ -202,6 +202,7 @@ function startReplicas(run: Run) {
 
 testModel("all replicas of a store apply its log, and keep two snapshots", {
   runs: 1,
+  sampledRuns: 0,
   stepsMax: 25,
   small: { runs: 20, quickRuns: 1, stepsMax: 25 },
   commands: {

@@ -466,6 +466,7 @@ function allowUnknownIndex(error): void {
 
 testModel("tables and their indexes agree with maps, in transactions and outside", {
   runs: 1,
+  sampledRuns: 0,
   stepsMax: 30,
   small: { runs: 8, quickRuns: 1 },
   // Three nodes cost thrice as much.

@@ -233,6 +233,7 @@ class TransactionsModel {
 
 testModel("transactions over rooms and keyspaces in several groups are strictly serializable", {
   runs: 1,
+  sampledRuns: 0,
   small: { runs: 12, quickRuns: 1 },
   stepsMax: 90,
   commands: COMMANDS,

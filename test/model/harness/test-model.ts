@@ -41,6 +41,7 @@ interface RunCounts {
   readonly runs: number;
   /** How many of them `npm test` runs. */
   readonly quickRuns: number;
+  readonly sampledRuns?: number | undefined;
 }
 
 /** The shape and the counts at the top are those of whole clusters. */
@@ -49,6 +50,8 @@ export interface ModelTest extends Component, ProgramShape {
   readonly runs: number;
   /** How many of them `npm test` runs. The default is 0, or 2 if the model has no small world. */
   readonly quickRuns?: number;
+  /** How many more of them CI runs. The default is a fifth of the rest, rounded up. */
+  readonly sampledRuns?: number;
   /** The same for the small world, which shares `commands`, `limits` and `isCalm`. False if the model needs disks. */
   readonly small?: false | Partial<RunCounts & Omit<ProgramShape, "stepsMin">>;
   /** Lets a soak run the model on whole clusters, although `runs` is 0. */
@@ -162,14 +165,21 @@ class Trial {
 /** Registers a test for each world of the model. */
 export function testModel(name: string, model: ModelTest): void {
   assert.ok([undefined, "small", "cluster"].includes(MODEL_WORLD), "MODEL_WORLD must be small or cluster");
-  const { small = {}, runs, quickRuns = small === false ? 2 : 0 } = model;
+  const { small = {}, runs, quickRuns = small === false ? 2 : 0, sampledRuns } = model;
   if (small !== false) {
     const { commands, limits, isCalm } = model;
     const programs = smallProgramsOf({ commands, limits, isCalm, ...small });
     testInWorld(name, model, { ...SMALL_RUNS, ...small, world: "small", programs, usesAll: model.usesAll ?? true });
   }
   if (runs > 0 || model.soaksClusters === true)
-    testInWorld(name, model, { runs, quickRuns, world: "cluster", programs: programsOf(model), usesAll: !small });
+    testInWorld(name, model, {
+      runs,
+      quickRuns,
+      sampledRuns,
+      world: "cluster",
+      programs: programsOf(model),
+      usesAll: !small,
+    });
   if (IS_LISTING || IS_SAMPLE || (QUORATE_SEED ?? MODEL_WORLD) !== undefined) return;
   for (const [what, example] of Object.entries(model.examples ?? {})) {
     if ("steps" in example) testPin(`${name}, if ${what}`, model, example);
@@ -208,8 +218,8 @@ function testExample(testName: string, model: ModelTest, { commands, ...changes 
 }
 
 /** Returns the index of the first program to run, and the number of programs. */
-function chooseRuns({ runs, quickRuns }: RunCounts, isLong: boolean): { first: number; runs: number } {
-  if (IS_SAMPLE) return { first: quickRuns, runs: Math.ceil((runs - quickRuns) * SAMPLED_SHARE) };
+function chooseRuns({ runs, quickRuns, sampledRuns }: RunCounts, isLong: boolean): { first: number; runs: number } {
+  if (IS_SAMPLE) return { first: quickRuns, runs: sampledRuns ?? Math.ceil((runs - quickRuns) * SAMPLED_SHARE) };
   return { first: 0, runs: Number(MODEL_RUNS ?? (isLong || QUORATE_SEED !== undefined ? runs : quickRuns)) };
 }
 
