@@ -17,6 +17,7 @@ import { machineSuite } from "../../packages/quorate/src/machine-suite/index.ts"
 import { FIRST_KEYED_GROUP, initialGroupMap, GROUPS_MAX } from "@quorate/ranges";
 import * as fc from "fast-check";
 import { generateValue } from "../../sim/src/world/generate-value.ts";
+import { IS_ABRIDGED } from "../abridged.ts";
 
 /** Applies commands to a catalog, one after the other. */
 class Catalog {
@@ -100,7 +101,7 @@ test("groups are created only once, and never change, no matter which nodes try 
         else assert.equal(groups, before.groups);
       }
     }),
-    { numRuns: 1_000 },
+    { numRuns: IS_ABRIDGED ? 250 : 1_000 },
   );
 });
 
@@ -119,7 +120,7 @@ test("a node has one disk that is not removed, and a removed disk never takes pa
           assert.deepEqual(result, { kind: "node", state: nodes.find((other) => isDisk(other, each.node))!.state });
       }
     }),
-    { numRuns: 1_000 },
+    { numRuns: IS_ABRIDGED ? 250 : 1_000 },
   );
 });
 
@@ -155,7 +156,7 @@ test("first members are in different zones if there are enough, and equal zones 
       const groups = groupsPerNode(zones, count);
       assert.ok(Math.max(...groups) - Math.min(...groups) <= 1, groups.join(" "));
     }),
-    { numRuns: 1_000 },
+    { numRuns: IS_ABRIDGED ? 250 : 1_000 },
   );
 });
 

@@ -1,11 +1,12 @@
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { idOf, play, stepsBy } from "./schedule.ts";
 import type { Setup, World } from "./world.ts";
 import { assertCoverage } from "../seeded-random.ts";
 
 /** Number of random schedules. For a longer run, set `CONTENTIONS=20000`. */
-const RUNS = Number(process.env["CONTENTIONS"] ?? 300);
+const RUNS = Number(process.env["CONTENTIONS"] ?? (IS_ABRIDGED ? 75 : 300));
 
 /**
  * Steps that keep ballots contending. Nodes campaign at the same time, accepts reach only a few

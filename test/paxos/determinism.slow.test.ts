@@ -11,10 +11,11 @@ import {
   SLOT_MAX,
   type Sender,
 } from "@quorate/paxos";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { configOf, incarnationOf, majorityOf } from "./nodes.ts";
 import { keyed } from "./world.ts";
 
-const SEQUENCES = 4_000;
+const SEQUENCES = IS_ABRIDGED ? 1_000 : 4_000;
 const INPUTS = 25;
 const set = { ...majorityOf(1, 2, 3), leaseMs: 200 };
 

@@ -3,10 +3,11 @@ import { test } from "node:test";
 import { checkMembers, type Member } from "@quorate/paxos";
 import { type GroupReport, plan, type Step, type View, type ViewedNode } from "@quorate/placement";
 import * as fc from "fast-check";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { diskOf } from "./model-cluster.ts";
 import { randomView } from "./random-view.ts";
 
-const VIEWS = { numRuns: 1_000 };
+const VIEWS = { numRuns: IS_ABRIDGED ? 250 : 1_000 };
 
 function nodeOf(view: View, node: number): ViewedNode {
   return view.nodes.find((each) => each.node === node)!;

@@ -122,7 +122,7 @@ async function callAll(t, beginOutage, calls, optionsOf, outageMs, connectOption
   return Promise.all(ends);
 }
 
-for (const [outage, begin] of sampleRows(Object.entries(OUTAGES), 2)) {
+for (const [outage, begin] of sampleRows(Object.entries(OUTAGES))) {
   test(`while ${outage}, each call ends at its signal`, async (t) => {
     const optionsOf = (world) => {
       const controller = new AbortController();
@@ -209,7 +209,7 @@ const SERVICES = {
   },
 };
 
-for (const [outage, begin] of sampleRows(Object.entries(OUTAGES), 2)) {
+for (const [outage, begin] of sampleRows(Object.entries(OUTAGES))) {
   test(`while ${outage}, everything that is told to stop ends within five seconds`, async (t) => {
     const { cluster, world } = await start(t);
     const stops = [];

@@ -4,6 +4,7 @@ import { QuorateError } from "@quorate/base";
 import { fromReducer } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import { type LoadTools, findFailure } from "@quorate/sim";
+import { releaseTest } from "../abridged.ts";
 
 /** Returns a release of the wallet machine. `fee` depends on the version in force. */
 function wallet(version: number, fee: (version: number) => number) {
@@ -39,7 +40,7 @@ const runs = {
   shrinkSeconds: 0,
 } as const;
 
-test("a release that keeps old versions as they were is upgraded to without a violation", async () => {
+releaseTest("a release that keeps old versions as they were is upgraded to without a violation", async () => {
   const { failure } = await findFailure({ ...runs, next: [wallet(2, (version) => version)], seeds: 2 });
   assert.equal(failure, null, failure?.text);
 });

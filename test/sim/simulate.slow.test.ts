@@ -90,7 +90,7 @@ releaseTest("a machine without a mistake holds under faults", async () => {
   assert.equal(runs, 6);
 });
 
-test("a machine that differs between replicas is found without any invariant of its user", async () => {
+releaseTest("a machine that differs between replicas is found without any invariant of its user", async () => {
   let calls = 0;
   const { failure } = await simulated(
     (sum, by) => sum + by + (++calls % 7 === 0 ? 1 : 0),

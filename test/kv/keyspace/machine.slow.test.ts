@@ -5,6 +5,7 @@ import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.
 import { ALL_KEYS, hasKey, tenantPrefix } from "@quorate/ranges";
 import * as fc from "fast-check";
 import { MoreBytesNeeded } from "../../../packages/kv/src/machine/bytes.ts";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { bytes, imageBytes } from "../log-of-one.ts";
 import { Group, put, remove } from "./group.ts";
 
@@ -183,7 +184,7 @@ test("the span of a prefix is well-formed, and has exactly the keys that begin w
     assert.doesNotMatch(prefixSpan(prefix).end, /\p{Cs}/u);
     assert.equal(hasKey(prefixSpan(prefix), other), other.startsWith(prefix));
   });
-  await fc.assert(property, { numRuns: 3000, seed: 1 });
+  await fc.assert(property, { numRuns: IS_ABRIDGED ? 750 : 3000, seed: 1 });
 });
 
 test("a routing key needs the position of its tenant", () => {

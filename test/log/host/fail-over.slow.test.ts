@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import type { Outcome } from "../test-client.ts";
 import { assertCoverage, seededRandom } from "../../seeded-random.ts";
@@ -47,10 +48,12 @@ function trouble(seed: number): {
   return { outcomes, leaders: leaders.size, cluster };
 }
 
+const SEEDS = IS_ABRIDGED ? 5 : 15;
+
 describe("a cluster in trouble", () => {
   it("Every request gets one result and stands in the log once, at every node, through kills, power losses and cuts.", () => {
     let ballots = 0;
-    for (let seed = 1; seed <= 15; seed++) {
+    for (let seed = 1; seed <= SEEDS; seed++) {
       const { outcomes, leaders, cluster } = trouble(seed);
       ballots += leaders;
       const expected = outcomes.map((each) => each.word).sort();
@@ -63,6 +66,6 @@ describe("a cluster in trouble", () => {
       const digests = new Set(cluster.replicas.map((replica) => replica.status().digest));
       assert.equal(digests.size, 1, `seed ${seed}`);
     }
-    assertCoverage(ballots > 30, `${ballots} leaders in 15 runs`);
+    assertCoverage(ballots > 2 * SEEDS, `${ballots} leaders in ${SEEDS} runs`);
   });
 });

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { readSnapshotFile } from "../../../packages/log/src/store/snapshot-file.ts";
 import { decodeHeader, snapshotPath } from "../../../packages/log/src/format/snapshot-format.ts";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { Tables } from "../rows/tables.ts";
 import { CLUSTER } from "../wal/logs.ts";
 import type { Folder } from "./folder.ts";
@@ -45,7 +46,7 @@ test("a backup is a file of format 1 with the whole state, wherever its download
       assert.ok(Buffer.concat(found!).equals(Buffer.concat(expected!)));
       assert.ok(download(folder, partBytes, at % file.length).equals(file.subarray(at % file.length)));
     }),
-    { seed: 1, numRuns: 60 },
+    { seed: 1, numRuns: IS_ABRIDGED ? 20 : 60 },
   );
 });
 

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c } from "@quorate/base";
 import { compose, type Composite, fromReducer } from "@quorate/machine";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { SEED as FIRST_SEED } from "../../seeded-random.ts";
 import { MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";
 
-const SEEDS = Number(process.env["QUORATE_SEEDS"] ?? 6);
+const SEEDS = Number(process.env["QUORATE_SEEDS"] ?? (IS_ABRIDGED ? 2 : 6));
 const STEPS = 60;
 
 /**

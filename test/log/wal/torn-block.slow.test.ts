@@ -6,6 +6,7 @@ import { asReadOnly } from "../../../packages/log/src/disk/read-only.ts";
 import { segmentPath } from "../../../packages/log/src/wal/format.ts";
 import { entryBytesMax } from "../../../packages/log/src/wal/limits.ts";
 import { openWal } from "../../../packages/log/src/wal/wal.ts";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { keyed } from "../power-losses.ts";
 import { Turns } from "../turns.ts";
 import { accepted, BLOCKS, CLUSTER, FORMED, Process, SMALL } from "./logs.ts";
@@ -97,7 +98,7 @@ test("power cuts that destroy the block being written cost no acknowledged vote,
       for (const [group, told] of acknowledged) assert.ok(slotsOf(log, group).includes(told), `slot ${told} is lost`);
     }
   });
-  await fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: IS_ABRIDGED ? 20 : 60 });
 });
 
 test("the first write of a log may be torn too", () => {

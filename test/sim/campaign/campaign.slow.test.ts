@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runCampaign, COVERAGE_EVENTS } from "@quorate/sim";
 import { describeWork, findMissed, findUnreached } from "../../../sim/src/campaign/work.ts";
+import { IS_ABRIDGED } from "../../abridged.ts";
 
 test("a campaign counts its runs, takes some of them twice, and tells what they covered", async () => {
   const seen: number[] = [];
   const result = await runCampaign({
     seed: 14,
     seeds: 3,
-    seconds: 0,
+    seconds: IS_ABRIDGED ? 3 : 0,
     calmSeconds: 0,
     nodes: 3,
     without: ["blackout"],

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { findFailure, startPostgres, startRedis } from "quorate/sim";
+import { sampleRows } from "../../abridged.ts";
 import { until } from "../../../bench/sites/local-sites.ts";
 import { REDIS } from "../../../sim/src/simulate/databases/redis/server.ts";
 import { CALM, connectPostgres, connectRedis, lacksPostgres, lacksRedis, query, runOnce } from "./servers.ts";
@@ -99,7 +100,7 @@ for (const { name, start, skip, ping, loop, die } of SERVERS) {
     assert.deepEqual(findLeftovers(folder), []);
   });
 
-  for (const phase of ["setUp", "statement"]) {
+  for (const phase of sampleRows(["statement", "setUp"])) {
     test(`${name} and its folder go if the test is killed during a ${phase}`, { skip }, async (t) => {
       const folder = useOwnFolder(t);
       const child = spawn(process.execPath, [BUSY_PROGRAM, name, phase], { stdio: ["ignore", "pipe", "inherit"] });

@@ -60,7 +60,7 @@ describe("the isolation levels of a simulated Postgres", { skip: lacksPostgres }
   after(() => db.stop());
 
   for (const { name, allowedAt, transact, findHarm } of sampleRows(ANOMALIES)) {
-    for (const level of ["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]) {
+    for (const level of sampleRows(["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"], 2)) {
       const isAllowed = allowedAt.includes(level);
       test(`${level} ${isAllowed ? "allows" : "prevents"} ${name}`, async () => {
         const { failure, counts } = await findFailure({

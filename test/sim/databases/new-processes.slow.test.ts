@@ -6,15 +6,15 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { releaseTest } from "../../abridged.ts";
+import { IS_ABRIDGED, releaseTest } from "../../abridged.ts";
 import { ROOT } from "../../runner/find.ts";
 import { lacksPostgres, lacksRedis } from "./servers.ts";
 
 const PROGRAM = fileURLToPath(new URL("services/restarts.mjs", import.meta.url));
 const JEST = join(ROOT, ".ci/runtimes/node_modules/jest/bin/jest.js");
 const SEEDS = 8;
-/** More than the cores of a small machine, so that the kernel preempts the servers at other points in each. */
-const RIVALS = Math.min(4, availableParallelism() + 1);
+/** More than the cores of a small machine, so that the kernel preempts the servers at other points in each. In CI, other tests compete. */
+const RIVALS = IS_ABRIDGED ? 2 : Math.min(4, availableParallelism() + 1);
 
 const node = (args: string[], cwd?: string) => promisify(execFile)(process.execPath, args, { cwd });
 

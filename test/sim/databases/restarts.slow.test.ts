@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { type Database, findFailure, type SimulationOptions, startPostgres, startRedis } from "quorate/sim";
+import { sampleRows } from "../../abridged.ts";
 import {
   CALM,
   connectPostgres,
@@ -162,18 +163,21 @@ describe("a Postgres that restarts", { skip: lacksPostgres }, () => {
 
 describe("a Redis that restarts", { skip: lacksRedis }, () => {
   const LOG = ["appendonly", "yes", "appendfsync"];
-  for (const { settings, survives, fault, loss } of [
-    {
-      settings: ["appendonly", "no"],
-      survives: "sigterm",
-      fault: "kill",
-      loss: /since its last snapshot \(appendonly no\)/u,
-    },
-    { settings: ["save", ""], fault: "sigterm" },
-    { settings: [...LOG, "no"], survives: "kill", fault: "power-loss", loss: /end of its log \(appendfsync no\)/u },
-    { settings: [...LOG, "everysec"], survives: "kill", fault: "power-loss", loss: /\(appendfsync everysec\)/u },
-    { settings: [...LOG, "always"], survives: "power-loss" },
-  ]) {
+  for (const { settings, survives, fault, loss } of sampleRows(
+    [
+      {
+        settings: ["appendonly", "no"],
+        survives: "sigterm",
+        fault: "kill",
+        loss: /since its last snapshot \(appendonly no\)/u,
+      },
+      { settings: ["save", ""], fault: "sigterm" },
+      { settings: [...LOG, "no"], survives: "kill", fault: "power-loss", loss: /end of its log \(appendfsync no\)/u },
+      { settings: [...LOG, "everysec"], survives: "kill", fault: "power-loss", loss: /\(appendfsync everysec\)/u },
+      { settings: [...LOG, "always"], survives: "power-loss" },
+    ],
+    2,
+  )) {
     const claims = [survives && `keeps all writes at ${survives}`, fault && `loses some at ${fault}`].filter(Boolean);
     test(`with ${JSON.stringify(settings)} ${claims.join(", but ")}`, async (t) => {
       const db = await startRedis({

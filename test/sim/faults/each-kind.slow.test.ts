@@ -14,7 +14,7 @@ const light = {
   seconds: 2,
 };
 
-for (const [index, kind] of sampleRows([...FAULT_KINDS.entries()], 6)) {
+for (const [index, kind] of sampleRows([...FAULT_KINDS.entries()], 18)) {
   test(`the cluster heals after the fault ${kind} alone`, async () => {
     const faults = [0, 1, 0].map((node) => ({
       kind,

@@ -32,7 +32,7 @@ test("a run under every kind of fault is twice the same, to the byte, and anothe
   assert.notEqual((await runOnce(config, 5, schedule)).hash, first.hash);
 });
 
-test("what happens before a fault does not depend on it", async () => {
+releaseTest("what happens before a fault does not depend on it", async () => {
   const late: Fault = { kind: "kill", gapMs: 2500, forMs: 100, node: 0, peer: 0, randomBits: 0 };
   const early: Fault = { kind: "kill", gapMs: 1500, forMs: 300, node: 1, peer: 0, randomBits: 0 };
   const hashes = new Set<string>();

@@ -31,8 +31,11 @@ function planWithOneWorkload(scenario) {
 
 // Campaigns repeat every 25th run, and so check the other scenarios.
 const REPEATED = IS_ABRIDGED ? [] : ["standby", "health", "links"];
-/** Each CI run has the failover below, `cluster/sites.slow.test.ts` and `client/overload.test.ts` in their place. */
-const FOR_RELEASE = new Set(["losses", "sites", "overload"]);
+/**
+ * In their place, each CI run has the failover below, `health.slow.test.ts`, the models of standby and registers,
+ * `cluster/sites.slow.test.ts`, `cluster/poor-links.slow.test.ts` and `client/overload.test.ts`.
+ */
+const FOR_RELEASE = new Set(["losses", "health", "standby", "registers", "sites", "links", "overload"]);
 
 for (const { name } of SCENARIOS.filter((scenario) => !REPEATED.includes(scenario.name))) {
   const declare = FOR_RELEASE.has(name) ? releaseTest : test;

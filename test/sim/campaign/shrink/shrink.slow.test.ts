@@ -15,13 +15,14 @@ import {
   scheduleOf,
   writeFailure,
 } from "@quorate/sim";
-import { releaseTest } from "../../../abridged.ts";
+import { IS_ABRIDGED, releaseTest } from "../../../abridged.ts";
 
 /** Kinds of faults that the hunts leave out, to keep them short. */
 const OTHERS = FAULT_KINDS.filter((kind) => !["delay", "isolate", "kill", "power-loss"].includes(kind));
 
 /**
  * Hunts a planted bug as a campaign does, from seed 1 on, and shrinks the schedule that reveals it.
+ * An abridged run only removes faults, because simplifying the load and the calls takes most of the runs.
  */
 async function hunt(plant: PlantedBug, seeds: number): Promise<RecordedFailure & { found: string; before: number }> {
   for (let seed = 1; seed <= seeds; seed++) {
@@ -29,7 +30,10 @@ async function hunt(plant: PlantedBug, seeds: number): Promise<RecordedFailure &
     const schedule = scheduleOf(seed, config.kinds, config.seconds, config.gapMs);
     const { violation } = await runOnce(config, seed, schedule);
     if (violation === null) continue;
-    const recorded = await recordFailure({ config, seed, schedule }, violation, { runsMax: 200 });
+    const recorded = await recordFailure({ config, seed, schedule }, violation, {
+      runsMax: 200,
+      simplify: !IS_ABRIDGED,
+    });
     return { ...recorded, found: violation.invariant, before: schedule.length };
   }
   throw new Error(`no run of ${seeds} found the planted mistake "${plant}"`);
@@ -55,7 +59,7 @@ test("reads that skip the leader are found by what was acknowledged before them,
   assert.ok(before > failure.schedule.length, "there was something to shrink");
   assert.ok(failure.schedule.length <= 2, `${failure.schedule.length} faults are left`);
   assert.equal(failure.whyNecessary.length, failure.schedule.length);
-  assert.match(failure.shrinkLog.join("\n"), /^calls: \d+ → \d+$/mu);
+  if (!IS_ABRIDGED) assert.match(failure.shrinkLog.join("\n"), /^calls: \d+ → \d+$/mu);
 
   const { trace } = failure;
   assert.equal(trace.events.at(-1)?.kind, "violation");
