@@ -80,7 +80,7 @@ export class Driver {
 
   /** Waits for the next event, which must be of this kind. */
   async next<Kind extends keyof Events>(kind: Kind): Promise<Events[Kind]> {
-    await until(`${this.#child.spawnargs.join(" ")} reports ${kind}`, () => this.#events.length > 0 || this.#isClosed);
+    await until(`the driver reports ${kind}`, () => this.#events.length > 0 || this.#isClosed);
     const { event, ...details } = this.#events.shift() ?? {};
     assert.equal(event, kind, this.output);
     return details as Events[Kind];

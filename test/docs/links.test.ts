@@ -14,7 +14,7 @@ function readmesIn(parent: string): string[] {
 const OTHER_PAGES = [
   ...["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"],
   ...["packages/log/FORMAT.md", "test/paxos/scenarios/README.md"],
-  ...[".", "packages", "examples"].flatMap(readmesIn),
+  ...[".", "packages", "clients", "examples"].flatMap(readmesIn),
 ];
 
 test("every link between the pages leads to a file and a heading that exist", () => {

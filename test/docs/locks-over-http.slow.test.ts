@@ -1,29 +1,34 @@
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { connect, startTestCluster } from "quorate";
+import { CLIENTS, run, skipWithout, WITH_PYTHON_CLIENT } from "../clients/programs.ts";
 import { finished } from "../quorate/command.ts";
 import { killLeader } from "../quorate/kill-leader.ts";
 import { until } from "../server/embedded-cluster.ts";
 
-const page = readFileSync(new URL("../../docs/guide/locks-over-http.md", import.meta.url), "utf8");
-const NODES_OF_PAGE = "127.0.0.1:7401 127.0.0.1:7402 127.0.0.1:7403";
+const pages = [
+  readFileSync(new URL("../../docs/guide/locks-over-http.md", import.meta.url), "utf8"),
+  readFileSync(new URL("../../docs/guide/go-and-python.md", import.meta.url), "utf8"),
+].join("\n");
 const WORKERS = ["bash", "python", "go", "node"];
 /** How often each worker must hold the lock before the kill, and again after it. */
 const ROUNDS = 5;
-const missing = ["curl", "jq", "openssl", "python3", "go"].filter((name) => spawnSync(name, ["--version"]).error);
-const skip = missing.length > 0 && `needs ${missing.join(", ")}`;
+const skip = skipWithout("curl", "jq", "openssl", "python3", "go");
 
-function exampleIn(language: string, nodes: readonly string[]): string {
-  const example = new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``, "u").exec(page)![1]!;
-  assert.ok(example.includes(NODES_OF_PAGE));
-  return example.replace(NODES_OF_PAGE, nodes.join(" "));
+/** The first example of a language takes the lock, and the second follows it. */
+function examplesIn(language: string, nodes: readonly string[]): string[] {
+  const blocks = pages.matchAll(new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``, "gu"));
+  return [...blocks].map(([, example]) =>
+    example!.replaceAll(/127\.0\.0\.1:740([123])/gu, (_address, node: string) => nodes[Number(node) - 1]!),
+  );
 }
 
 /**
@@ -69,9 +74,15 @@ while answer != b"stop":
     exec(${JSON.stringify(example)})`;
 }
 
-function goWorker(example: string, counter: string): string {
+function goWorker([locking, observing]: readonly string[], counter: string): string {
   return `package main
-${example}
+import ("context"; "fmt"; "net/http"; "os"; "time"; "quorate")
+func report(ctx context.Context) error {
+${locking}
+}
+func observe(ctx context.Context, client *quorate.Client) error {
+${observing}
+}
 var answer string
 func get(url string, result any) error {
 	response, err := http.Get(url)
@@ -80,13 +91,17 @@ func get(url string, result any) error {
 	_, err = fmt.Fscan(response.Body, result)
 	return err
 }
-func writeReport(token int64) error {
+func writeReport(_ context.Context, token int64) error {
 	var value int
 	if err := get(fmt.Sprint("${counter}/read/go/", token), &value); err != nil { return err }
 	return get(fmt.Sprint("${counter}/write/go/", token, "/", value+1), &answer)
 }
 func main() {
-	for answer != "stop" { if err := report(); err != nil { panic(err) } }
+	if len(os.Args) > 1 {
+		client, _ := quorate.New(quorate.Config{Endpoints: os.Args[1:]})
+		panic(observe(context.Background(), client))
+	}
+	for answer != "stop" { if err := report(context.Background()); err != nil { panic(err) } }
 }`;
 }
 
@@ -113,15 +128,18 @@ test(
       .toSorted((one, other) => isLeader(other) - isLeader(one))
       .map((endpoint) => endpoint.replace("ws://", ""));
 
-    writeFileSync(join(folder, "main.go"), goWorker(exampleIn("go", nodes), url));
-    const built = await finished(spawn("go", ["build", "-o", "worker", "main.go"], { cwd: folder }));
-    assert.equal(built.code, 0, built.stderr);
-    const env = { ...process.env, no_proxy: "127.0.0.1" };
-    children.push(
-      spawn("bash", ["-c", bashWorker(exampleIn("bash", nodes), url)], { env }),
-      spawn("python3", ["-c", pythonWorker(exampleIn("python", nodes), url)], { env }),
+    writeFileSync(join(folder, "main.go"), goWorker(examplesIn("go", nodes), url));
+    const module = `module worker\ngo 1.19\nrequire quorate v0.0.0\nreplace quorate => "${CLIENTS}go"\n`;
+    writeFileSync(join(folder, "go.mod"), module);
+    await run(["go", "build"], { cwd: folder });
+    const env = { ...WITH_PYTHON_CLIENT, no_proxy: "127.0.0.1" };
+    const [locking, observing] = examplesIn("python", nodes);
+    const workers = [
+      spawn("bash", ["-c", bashWorker(examplesIn("bash", nodes)[0]!, url)], { env }),
+      spawn("python3", ["-c", pythonWorker(locking!, url)], { env }),
       spawn(join(folder, "worker"), { env }),
-    );
+    ];
+    children.push(...workers);
     const increment = async ({ token }: { readonly token: number }): Promise<string> => {
       const value = Number(await (await fetch(`${url}/read/node/${token}`)).text());
       return (await fetch(`${url}/write/node/${token}/${value + 1}`)).text();
@@ -131,7 +149,7 @@ test(
     };
     const ended = Promise.all([
       runInNode(),
-      ...children.map(async (child) => {
+      ...workers.map(async (child) => {
         const { code, stderr } = await finished(child);
         assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
       }),
@@ -151,5 +169,12 @@ test(
     assert.deepEqual({ value: state.value, refusals: state.refusals }, { value: state.writes.length, refusals: 0 });
     const { occupantCount, waiterCount } = await q.lock.describe("report");
     assert.deepEqual({ occupantCount, waiterCount }, { occupantCount: 0, waiterCount: 0 });
+
+    const { token } = await q.lock.acquire("report", { value: Buffer.from("ann") });
+    const client = `import quorate\nclient = quorate.Client(${JSON.stringify(nodes)})\n`;
+    const observers = [spawn("python3", ["-c", client + observing!], { env }), spawn(join(folder, "worker"), nodes)];
+    children.push(...observers);
+    const outputs = observers.map(({ stdout }) => createInterface({ input: stdout })[Symbol.asyncIterator]());
+    for (const lines of outputs) assert.equal((await lines.next()).value, `ann has the token ${token}`);
   },
 );

@@ -7,10 +7,12 @@ test("the package has its licence, its manual and its build, and no sources", as
   const [{ files }] = Object.values(packed);
   const paths = files.map(({ path }) => path);
   const top = new Set(paths.map((path) => path.split("/")[0]).filter((name) => !name.endsWith(".md")));
-  const folders = ["bench", "bin", "deploy", "dist", "docs", "examples"];
+  const folders = ["bench", "bin", "clients", "deploy", "dist", "docs", "examples"];
   assert.deepEqual(top, new Set(["LICENSE", ...folders, "package.json", "packages", "sim", "template"]));
   const filesIn = (folder) => paths.filter((path) => path.startsWith(`${folder}/`)).sort();
   assert.deepEqual(filesIn("packages/log"), ["packages/log/FORMAT.md", "packages/log/README.md"]);
+  const clients = await succeeds(ROOT, "git", "ls-files", "--cached", "--others", "--exclude-standard", "clients");
+  assert.deepEqual(filesIn("clients"), clients.trim().split("\n").sort());
   for (const folder of ["bench", "packages/kv", "packages/lock", "packages/paxos", "sim"])
     assert.deepEqual(filesIn(folder), [`${folder}/README.md`]);
 });
