@@ -15,8 +15,8 @@ import (
 
 const (
 	defaultTTL = 10 * time.Second
-	// graceTime is how long after the end of its wait a caller still waits for the reply.
-	graceTime = time.Second
+	// graceTime is how long after the end of a wait a node may take to reply.
+	graceTime = 2 * time.Second
 	// refreshesMax is how often a new lease is extended because it has less than half of its time left.
 	refreshesMax = 2
 	// cleanUpTime is how long a caller waits for a release or a withdrawal. It then goes on in the background.

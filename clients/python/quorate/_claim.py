@@ -12,8 +12,8 @@ from ._errors import LockLostError, QuorateError, log
 from ._exchange import Cluster, Reply
 from ._lease import Lease, stop_margin
 
-# How long after the end of its wait a caller still waits for the reply.
-GRACE_TIME = 1.0
+# How long after the end of a wait a node may take to reply.
+GRACE_TIME = 2.0
 # How often a new lease is extended because it has less than half of its time left.
 REFRESHES_MAX = 2
 
