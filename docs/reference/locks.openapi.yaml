@@ -373,8 +373,9 @@ components:
       properties:
         code: { type: string, description: A stable code of docs/reference/errors.md. }
         reason: { type: string, nullable: true, description: Tells apart errors with the same code. }
+        # It is not an enum, because the C# clients of NSwag cannot parse a member with a hyphen.
         outcome:
           type: string
-          enum: [applied, not-applied, unknown]
-          description: Whether the request has taken effect.
+          pattern: ^(applied|not-applied|unknown)$
+          description: "Whether the request has taken effect: applied, not-applied or unknown."
         message: { type: string, description: "What has failed, and what to do. It may change between releases." }

@@ -480,6 +480,13 @@ test("a node that stops sends its waiters away, and its leases stay", async () =
   assert.match(reply.body.message, /This node stops/u);
   await untilWaiting(other, "stop", 0);
   assert.equal(await other.lock.validate("stop", token), true);
+
+  // Without a quorum, the node cannot take its waiter out of the queue in time.
+  const stranded = send(other.endpoint, "acquire", { lock: "stop", ttlMs, waitMs });
+  await untilWaiting(other, "stop", 1);
+  await cluster.stop(3);
+  await cluster.stop(2);
+  assert.equal(summarize(await stranded), "503 CLOSED");
 });
 
 test("a node that waits for the others says so", async () => {

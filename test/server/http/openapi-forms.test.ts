@@ -6,6 +6,7 @@ import { OPENAPI } from "./lock-requests.ts";
 type Schema = Readonly<Record<string, unknown>> & {
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly items?: Schema;
+  readonly enum?: readonly string[];
   readonly required?: readonly string[];
 };
 
@@ -23,10 +24,9 @@ function checkSchema(schema: Schema, where: string, isNamed: boolean): void {
   if ("$ref" in schema) return assert.deepEqual(Object.keys(schema), ["$ref"], `${where} has siblings of $ref`);
   for (const keyword of Object.keys(schema)) assert.ok(KEYWORDS.has(keyword), `${where} has ${keyword}`);
   assert.ok(!Array.isArray(schema["type"]), `${where} has a list of types`);
-  assert.ok(
-    isNamed || (schema["type"] !== "object" && !("enum" in schema && "nullable" in schema)),
-    `${where} needs a name`,
-  );
+  assert.ok(isNamed || schema["type"] !== "object", `${where} needs a name`);
+  for (const member of schema.enum ?? [])
+    assert.match(member, /^[a-z]+$/u, `${where} has a member that is not an identifier`);
   if (schema.items !== undefined) checkSchema(schema.items, `${where}[]`, false);
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
     assert.notEqual(name.toLowerCase(), where.toLowerCase(), "C# forbids a member with the name of its class");

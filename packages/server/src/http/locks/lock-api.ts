@@ -78,7 +78,8 @@ export class LockApi {
   readonly #observers: LockObservers;
   readonly #quotas: Readonly<Record<RequestKind, RequestQuota>>;
   readonly #waiters = new Set<Waiter>();
-  #openCount = 0;
+  /** The responses to the requests that a quota has admitted, until their calls end. */
+  readonly #open = new Set<ServerResponse>();
   #onDrained: () => void = () => undefined;
   #stopping: Promise<void> | null = null;
 
@@ -114,7 +115,10 @@ export class LockApi {
     const cancelTimer = this.#options.clock.after(STOP_MS, giveUp);
     const drained = new Promise<void>((resolve) => (this.#onDrained = resolve));
     for (const { controller } of this.#waiters) controller.abort(stoppingFailure());
-    if (this.#openCount > 0) await Promise.race([drained, timeIsOver]);
+    if (this.#open.size > 0) await Promise.race([drained, timeIsOver]);
+    // The port closes next, and these callers would get no reply at all.
+    for (const response of this.#open)
+      this.#fail(response.req, response, new HttpFailure(503, { ...stoppingFailure().body, outcome: "unknown" }));
     await Promise.race([this.#client.close(), timeIsOver]);
     cancelTimer();
   }
@@ -148,11 +152,11 @@ export class LockApi {
 
     const quota = this.#quotas[classify(target, call)];
     const leaveQuota = quota.add(httpConnection, connection.countedAddress, tokenName);
-    this.#openCount += 1;
+    this.#open.add(response);
     try {
       const { body: reply, decline } = await this.#run(call, connection, tokenName, authorizeCall);
       const failure = this.#findFailure(authorizeCall);
-      if (failure === null && request.socket.writable) return this.#reply(response, 200, reply);
+      if (failure === null && canReply(response)) return this.#reply(response, 200, reply);
       // If this fails, the lease ends at its deadline, as after a reply that the network has lost.
       await decline?.().catch(options.triage);
       // The call has taken effect, unless this node has undone it.
@@ -161,7 +165,8 @@ export class LockApi {
       if (failure !== null) throw failure;
     } finally {
       leaveQuota();
-      if (--this.#openCount === 0) this.#onDrained();
+      this.#open.delete(response);
+      if (this.#open.size === 0) this.#onDrained();
     }
   }
 
@@ -214,7 +219,7 @@ export class LockApi {
   }
 
   #fail(request: IncomingMessage, response: ServerResponse, { status, body }: HttpFailure): void {
-    if (!request.socket.writable) return;
+    if (!canReply(response)) return;
     // Otherwise Node would go on reading a body that is too large or too slow.
     if (!request.complete) response.setHeader("connection", "close");
     if (status === 401) response.setHeader("www-authenticate", "Bearer");
@@ -226,6 +231,10 @@ export class LockApi {
     this.replies.set(status, (this.replies.get(status) ?? 0) + 1);
     send(response, { status, type: "application/json", body: `${JSON.stringify(body)}\n` });
   }
+}
+
+function canReply(response: ServerResponse): boolean {
+  return response.req.socket.writable && !response.headersSent;
 }
 
 function classify({ operation, path }: Target, { waits }: LockCall): RequestKind {
