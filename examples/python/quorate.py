@@ -13,6 +13,9 @@ If no node can be reached, the logger "quorate" says why. Calls raise CLOSED wit
 waiting is useless: after an error of TLS, or a wrong address. For nodes with TLS, pass
 `tls=ssl.create_default_context(cafile="certs/client/ca.crt")`, and a token as `credential`.
 
+A client belongs to the process that has opened it. In a forked child, its calls raise CLOSED and its
+locks are not held. The child opens a client of its own, in a new event loop (asyncio.run).
+
 It needs the packages websockets and cbor2 (Debian: python3-websockets, python3-cbor2).
 Numbers in brackets are sections of docs/low-level/wire-protocol.md.
 """
@@ -26,7 +29,9 @@ import random
 import secrets
 import ssl
 import time
+import weakref
 from contextlib import contextmanager, suppress
+from socket import socketpair
 
 import websockets
 from cbor2 import dumps, loads
@@ -38,6 +43,10 @@ FINAL = """TOO_LARGE BAD_COMMAND UNKNOWN_MACHINE DENIED WRONG_CLUSTER COMPACTED 
     MEMORY_FULL MACHINE_FAULT BURNT RELEASED SESSION_ENDED WRONG_GROUP""".split()  # (3.5)
 DELAY_MS = 1_000  # the default lock delay (5)
 PROOF_ID = 1  # of the first request on a connection
+FORK_ADVICE = "After a fork, open a new Client in a new event loop, as asyncio.run makes one"
+
+opened_clients = weakref.WeakSet()
+loop_pids = weakref.WeakKeyDictionary()  # event loop -> the process that first ran a client in it
 
 
 class QuorateError(Exception):
@@ -77,6 +86,15 @@ def unless_refused(result):
     return result
 
 
+def disown_clients():
+    for client in [*opened_clients]:
+        client.notice_fork()
+
+
+# A child that runs its parent's event loop would otherwise read the parent's answers.
+os.register_at_fork(after_in_child=disown_clients)
+
+
 class Client:
     def __init__(self, endpoints, cluster="", credential="", ttl_ms=10_000, owner=None, tls=None):
         """`owner` names this client in `quorate lock list`. The default is host:pid."""
@@ -84,7 +102,9 @@ class Client:
         self.endpoints = [url if "://" in url else f"{scheme}://{url}" for url in endpoints]
         self.tls, self.warning = tls, ""
         self.failures = {}  # url -> error of each attempt to connect since the last success
-        self.owner = f"{platform.node()}:{os.getpid()}" if owner is None else owner
+        self.owner = owner
+        self.pid, self.is_inherited = None, False  # of the process that has opened the client
+        self.raw_socket = None  # of the last connection
         self.nodes, self.leader, self.timelines = {}, 0, {}
         self.hello, self.ttl_ms, self.revision = [HELLO, cluster, credential], ttl_ms, 0
         # Numbers continue across sessions, so a late command never concerns another claim.
@@ -97,11 +117,17 @@ class Client:
         self.outbox, self.tasks, self.why_closed = None, set(), "use the client in `async with`"
 
     async def __aenter__(self):
+        self.refuse_if_inherited()
+        # The child would share the parent's epoll instance, and lack the threads that resolve names.
+        if loop_pids.setdefault(asyncio.get_running_loop(), os.getpid()) != os.getpid():
+            raise QuorateError("CLOSED", f"this event loop is inherited. {FORK_ADVICE}", True)
+        self.pid = os.getpid()
         # Not `random`: programs with equal seeds would share a session, and so their locks.
         nonce = 1 + secrets.randbelow(2**48 - 1)
         self.opening = CALL, 0, nonce, 0, "session", dumps([1, int(self.ttl_ms)])
         self.renewed, self.is_closing, self.why_closed = clocks(), False, ""
         self.loops = [self.start(self.connect())]
+        opened_clients.add(self)
         try:
             self.use_session(*await self.ask(*self.opening))
         except BaseException:
@@ -111,6 +137,8 @@ class Client:
         return self
 
     async def __aexit__(self, *_):
+        if self.notice_fork():
+            return
         self.locks.clear()
         self.is_closing = True
         try:
@@ -126,6 +154,26 @@ class Client:
         self.end_session()
         for task in self.loops:
             task.cancel()
+
+    def notice_fork(self):
+        """Returns whether the client is inherited, and then closes it without sending anything.
+
+        Calls check this too, because a server in C, such as uWSGI, forks without Python's hooks.
+        """
+        if self.pid not in (None, os.getpid()) and not self.is_inherited:
+            self.is_inherited = self.is_closing = True
+            # Closing the transport would end the parent's connection. So a dead socket replaces it.
+            if self.raw_socket and self.raw_socket.fileno() >= 0:
+                dead, peer = socketpair()
+                with dead, peer:
+                    os.dup2(dead.fileno(), self.raw_socket.fileno(), inheritable=False)
+            with suppress(RuntimeError):  # the loop is closed, or its thread is gone: no task will run
+                self.close(f"this client belongs to process {self.pid}. {FORK_ADVICE}")
+        return self.is_inherited
+
+    def refuse_if_inherited(self):
+        if self.notice_fork():
+            raise QuorateError("CLOSED", self.why_closed, True)
 
     def start(self, work):
         task = asyncio.create_task(work)
@@ -158,12 +206,13 @@ class Client:
         options |= {"open_timeout": 2, "ping_interval": 1, "ping_timeout": 3, "close_timeout": 1}
         options |= {"ssl": self.tls} if self.tls else {}
         pause = 0.01
-        while not self.why_closed:
+        while not (self.notice_fork() or self.why_closed):
             began = time.monotonic()
             try:
                 self.endpoints.append(self.endpoints.pop(0))
                 url, self.leader = self.nodes.get(self.leader, self.endpoints[0]), 0
                 async with websockets.connect(f"{url.rstrip('/')}/client", **options) as socket:
+                    self.raw_socket = socket.transport.get_extra_info("socket")
                     await self.greet(socket)
                     self.failures, self.warning, url = {}, "", None
                     await self.prove(socket)
@@ -257,6 +306,7 @@ class Client:
     @contextmanager
     def request(self, item):
         """Sends `item()` on each connection. Yields its id and the queue of its answers."""
+        self.refuse_if_inherited()
         first = item()
         if self.why_closed:
             raise QuorateError("CLOSED", self.why_closed, True)
@@ -303,6 +353,7 @@ class Client:
 
     async def apply(self, machine, command):
         """Applies a command exactly once, even if the caller stops waiting for the result (3.4)."""
+        self.refuse_if_inherited()
         session, encoded = self.session, dumps(command)
         await self.wait_for_room(990 if machine == "session" else 950)
         self.number = number = self.number + 1
@@ -313,6 +364,7 @@ class Client:
         return (await asyncio.shield(request))[1]
 
     async def call(self, machine, command):
+        self.refuse_if_inherited()
         held = [] if machine == "lock" else [*self.locks]
         async with self.turn:
             await self.wait_for_room(900)
@@ -328,6 +380,7 @@ class Client:
     async def renew(self):
         """Renews the session. If it has ended, opens a new one (3.4, rule 9)."""
         while True:
+            self.refuse_if_inherited()
             if self.is_closing:
                 raise QuorateError("CLOSED", "the client is not open", True)
             if not self.is_proved:
@@ -401,12 +454,14 @@ class Client:
         if not (isinstance(delay_ms, int) and 0 <= delay_ms <= 60_000):
             raise ValueError(f"delay_ms is {delay_ms!r}, not a whole number from 0 to 60,000")
         while True:
+            self.refuse_if_inherited()
             lock = Lock(self, name, wait, delay_ms)
             try:
                 with unless_session_ends():  # the claim has ended, too, so a new one is safe
                     if not await asyncio.shield(lock.request):
                         return None
                     await lock.wait_for_grant()
+                    self.refuse_if_inherited()
                     if lock.session != self.session:
                         continue
                     if lock.state != HELD or self.is_closing:
@@ -431,7 +486,8 @@ class Lock:
         """Returns False if the lock is busy."""
         client, sent = self.client, clocks()
         wants = [[self.name, 0, 0, 0]]
-        command = 1, self.claim, wants, wait, self.delay_ms, client.ttl_ms, client.owner.encode()
+        owner = f"{platform.node()}:{client.pid}" if client.owner is None else client.owner
+        command = 1, self.claim, wants, wait, self.delay_ms, client.ttl_ms, owner.encode()
         kind, *result = await client.call("lock", command)
         if kind == 3:
             raise QuorateError("REFUSED", f"the lock service gave reason {result[0]}", True)
@@ -464,11 +520,14 @@ class Lock:
         return all(map(self.client.is_confirmed, (self.confirmed, self.client.renewed)))
 
     def is_held(self):
+        if self.client.notice_fork():
+            return False
         is_ours = self in self.client.locks and self.session == self.client.session
         return is_ours and self.state in (HELD, REVOKED) and self.is_confirmed()
 
     async def release(self):
         """Releases the lock. If that fails or is cancelled, it continues in the background."""
+        self.client.refuse_if_inherited()
         if self.is_released:
             return
         self.is_released = True

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -309,6 +310,97 @@ const DELAY = `
 
 test("a lock that a Python client has lost stays closed for its lock delay", { skip }, async () => {
   await startPython(DELAY, shared.endpoints).succeeded;
+});
+
+/** Forks with Python's hooks, and without them as a server in C does. The parent waits for each child. */
+const FORK = `
+import asyncio, ctypes, os, signal, sys, traceback
+from quorate import Client, QuorateError
+endpoints, loop = sys.argv[1:], asyncio.new_event_loop()
+run = loop.run_until_complete
+client, unopened = Client(endpoints, ttl_ms=60_000), Client(endpoints)
+run(client.__aenter__())
+lock = run(client.acquire("forked"))
+waiter = loop.create_task(client.acquire("forked"))
+run(client.get("forked"))
+connection = client.outbox
+
+async def assert_refused(work):
+    try:
+        await work
+    except QuorateError as error:
+        assert error.args[0] == "CLOSED" and "After a fork" in error.args[1], error
+    else:
+        raise AssertionError(f"{work} has worked")
+async def use_inherited():
+    assert not lock.is_held()
+    await assert_refused(client.watch("forked", 0).__anext__())
+    for work in client.acquire("b"), client.put("b", b""), client.get("b"), lock.confirm(), lock.release(), client.__aenter__():
+        await assert_refused(work)
+    await client.__aexit__()
+async def use_own():
+    async with unopened:
+        assert await unopened.try_acquire("forked") is None
+        async with await unopened.acquire("of the child") as own:
+            await unopened.put("forked", b"", lock=own)
+def in_new_loop():
+    asyncio.run(use_inherited())
+    asyncio.run(use_own())
+def in_inherited_loop():
+    run(use_inherited())
+    run(assert_refused(waiter))
+    run(assert_refused(Client(endpoints).__aenter__()))
+    run(asyncio.wait(client.loops))
+
+for fork in os.fork, ctypes.PyDLL(None).fork:
+    for child in in_new_loop, in_inherited_loop:
+        if fork() == 0:
+            signal.alarm(${limitMs(20_000) / 1_000})
+            try:
+                child()
+                os._exit(0)
+            except BaseException:
+                traceback.print_exc()
+                os._exit(1)
+        assert os.wait()[1] == 0, (fork, child)
+        run(client.put("forked", b"", lock=lock))
+        assert lock.is_held() and client.outbox is connection, (fork, child)
+run(lock.release())
+assert run(waiter).is_held()
+run(client.__aexit__())`;
+
+test("a forked Python child cannot use or disturb its parent's client, and can open its own", { skip }, async () => {
+  const { code, stderr } = await finished(
+    spawn(PYTHON, ["-B", "-c", FORK, ...shared.endpoints], { cwd: dirname(WORKER) }),
+  );
+  assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
+});
+
+/** The parent dies, and its child runs the inherited event loop until descriptor 3 is closed. */
+const ORPHAN = `
+import asyncio, os, sys
+from quorate import Client
+loop, client = asyncio.new_event_loop(), Client(sys.argv[1:], ttl_ms=2_000)
+loop.run_until_complete(client.__aenter__())
+loop.run_until_complete(client.acquire("orphan", delay_ms=0))
+if os.fork() == 0:
+    print("forked", flush=True)
+    loop.add_reader(3, loop.stop)
+    loop.run_forever()
+os._exit(0)`;
+
+test("a forked Python child does not keep the lock of its dead parent alive", { skip }, async () => {
+  await using quorate = connect(shared.endpoints);
+  const parent = spawn(PYTHON, ["-B", "-c", ORPHAN, ...shared.endpoints], {
+    cwd: dirname(WORKER),
+    stdio: ["ignore", "pipe", "inherit", "pipe"],
+  });
+  try {
+    assert.match(String(await once(parent.stdout!, "data")), /forked/u);
+    await quorate.lock.acquire("orphan", { timeoutMs: limitMs(10_000) });
+  } finally {
+    parent.stdio[3]!.destroy();
+  }
 });
 
 const CONNECT = `
