@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { connect, freePorts, type Quorate, startTestCluster, type TestCluster } from "quorate";
 import { type RawData, WebSocket, WebSocketServer } from "ws";
+import { IS_ABRIDGED, sampleRows } from "../../../abridged.ts";
 import { until } from "../../../compat/processes.ts";
+import { lacks } from "../../../deploy/files.ts";
 import { BIN, finished, quorate } from "../../../quorate/command.ts";
 
 let cluster: TestCluster;
@@ -15,7 +19,7 @@ let env: Record<string, string>;
 before(async () => {
   cluster = await startTestCluster({ nodes: 1 });
   q = connect(cluster.endpoints);
-  env = { QUORATE_ENDPOINTS: cluster.endpoints.join(), QUORATE_LEASE_ID: "" };
+  env = { QUORATE_ENDPOINTS: cluster.endpoints.join() };
 });
 after(async () => {
   await q.close();
@@ -40,16 +44,61 @@ async function acquire(line: string) {
   return JSON.parse(stdout);
 }
 
+const PAGE = readFileSync(new URL("../../../../docs/guide/leases.md", import.meta.url), "utf8");
+const GUIDE_SCRIPT = /## From a shell script\n.*?```sh\n(.*?)```/su.exec(PAGE)![1]!;
+
+/** Runs `main` in a project that has installed quorate, beside the scripts in `files`. */
+async function runInProject(program: string, main: string, files: Record<string, string> = {}) {
+  using project = mkdtempDisposableSync(join(tmpdir(), "quorate-lease-"));
+  const bin = join(project.path, "node_modules", ".bin");
+  mkdirSync(bin, { recursive: true });
+  writeFileSync(join(bin, "quorate"), `#!/bin/sh\nexec "${process.execPath}" "${BIN}" "$@"`, { mode: 0o755 });
+  for (const [name, text] of Object.entries({ ...files, "package.json": "{}", "main.sh": main }))
+    writeFileSync(join(project.path, name), text);
+  const npm = { npm_config_offline: "true", npm_config_yes: "false", npm_config_update_notifier: "false" };
+  const variables = { ...process.env, ...env, ...npm, PATH: `${bin}:${process.env["PATH"]}` };
+  return await finished(spawn(program, ["main.sh"], { cwd: project.path, env: variables }));
+}
+
 test("the script in the guide to leases prints what it says, and frees its lock", async () => {
-  const page = readFileSync(new URL("../../../../docs/guide/leases.md", import.meta.url), "utf8");
-  const script = /## From a shell script\n.*?```sh\n(.*?)```/su.exec(page)![1]!;
-  const { code, stdout, stderr } = await shell(script.replaceAll("npx quorate", "quorate"));
+  const script = IS_ABRIDGED ? GUIDE_SCRIPT.replaceAll("npx ", "") : GUIDE_SCRIPT;
+  const { code, stdout, stderr } = await runInProject("sh", script);
   assert.deepEqual([code, stderr], [0, ""]);
   assert.match(
     stdout,
     /^migrate with the token (\d+)\nthe lease of deploy is valid for .*\ndeploy is held with the fencing token \1\nreleased deploy\n$/u,
   );
   assert.equal(await holders("deploy"), 0);
+});
+
+for (const program of sampleRows(["dash", "bash", "zsh"])) {
+  const skip = lacks(program, "-c", "true");
+  test(`in ${program}, neither a called script nor a subshell releases a lease by mistake`, { skip }, async () => {
+    const [take, evaluate, trap] = GUIDE_SCRIPT.replaceAll("npx ", "").replace("deploy", program).split("\n");
+    const trapFirst = [trap, take!.replace("--timeout 1m", "--try"), evaluate].join("\n");
+    const main = `
+      set -a
+      ${[take, evaluate, trap].join("\n")}
+      ${program} ends-early.sh
+      (${trapFirst})
+      afterwards=exported
+      printenv afterwards QUORATE_LEASE_ID
+      quorate lock validate ${program} "$QUORATE_FENCING_TOKEN"`;
+    const { stdout, stderr } = await runInProject(program, main, { "ends-early.sh": `${trap}\nexit 1` });
+    assert.match(stdout, new RegExp(`^exported\n${program} is held with .*\nreleased ${program}\n$`, "u"), stderr);
+    assert.match(stderr, /nothing to release.*is busy.*nothing to release/su);
+  });
+}
+
+test("a script that passes no id is refused, with advice that works", async () => {
+  const script = `lease=$(quorate lock acquire no-id --ttl 1h) || exit
+    eval "$lease"
+    export QUORATE_LEASE_ID
+    advice=$(quorate lock release 2>&1)
+    echo "refused with $?"
+    eval "$(echo "$advice" | grep -o 'echo .* --id -')"`;
+  const { stdout, stderr } = await shell(script);
+  assert.equal(stdout, "refused with 2\nreleased no-id\n", stderr);
 });
 
 test("a lease outlives its command, excludes others, and its id frees nothing once it has ended", async () => {
@@ -96,6 +145,12 @@ test("a repetition with the same request id gets the same lease, even after its 
   const { token } = (await q.lock.describe("again")).occupants[0]!;
   const { stdout } = await shell(`echo ${requestId} | quorate lock acquire again --ttl 1h --request-id - --json`);
   assert.equal(JSON.parse(stdout).token, token);
+
+  const byAnother = await lock(`acquire again --ttl 1h --request-id ${requestId} --owner ben`);
+  assert.deepEqual([byAnother.code, byAnother.stdout], [1, ""]);
+  assert.match(byAnother.stderr, /another token, owner/u);
+  await q.lock.release(JSON.parse(stdout).id);
+  assert.equal((await lock(`acquire again --ttl 1h --request-id ${requestId}`)).code, 76);
 });
 
 test("a lease whose id cannot be printed is not kept", async () => {
@@ -149,7 +204,7 @@ async function startLossyProxy(text: string) {
 
 test("Ctrl-C releases a lease whose grant was on its way", async () => {
   using proxy = await startLossyProxy("in-flight");
-  const child = start("acquire in-flight --ttl 1h --timeout 0", proxy.env);
+  const child = start("acquire in-flight --ttl 1h --timeout 0 --owner ann", proxy.env);
   await until("the lease is granted", async () => (await holders("in-flight")) > 0);
   child.kill("SIGINT");
   const { code, stdout, stderr } = await finished(child);
@@ -175,7 +230,7 @@ test("a forced release by name ignores the id in the environment, and lets a lea
   assert.deepEqual([forced.code, JSON.parse(forced.stdout).revoked[0].isLease], [0, true]);
   assert.match(forced.stderr, /run to its end.*--now/u);
   assert.ok(await q.lock.validate("mine", mine.token));
-  const extended = await lock("extend", { QUORATE_LEASE_ID: other.id });
+  const extended = await lock(`extend --id ${other.id}`);
   assert.equal(extended.code, 76);
   assert.match(extended.stderr, /revoked/u);
   assert.equal((await lock("release forced --force --now")).code, 0);
@@ -186,10 +241,10 @@ test("wrong command lines are refused with advice, release nothing, and do not q
   const { id, token } = await q.lock.lease("kept", { ttlMs: 3_600_000 });
   const withId = { QUORATE_LEASE_ID: id };
   const rows = [
-    { line: "release", advice: /id of the lease is missing.*QUORATE_LEASE_ID.*NAME --force/u },
-    { line: "extend", advice: /id of the lease is missing/u },
-    { line: `extend ${id}`, advice: /pass --id/u },
-    { line: `release ${id}`, advice: /needs --force.*pass --id/u },
+    { line: "release", more: withId, advice: /id of the lease is missing.*release --id -.*NAME --force/su },
+    { line: "extend", more: withId, advice: /id of the lease is missing.*extend --id -/u },
+    { line: `extend ${id}`, advice: /extend --id -/u },
+    { line: `release ${id}`, advice: /needs --force.*release --id -/u },
     { line: "release kept", more: withId, advice: /needs --force/u },
     { line: "release --force", more: withId, advice: /--force needs the name/u },
     { line: `release --token ${token}`, more: withId, advice: /--token needs the name/u },
@@ -199,7 +254,8 @@ test("wrong command lines are refused with advice, release nothing, and do not q
     { line: "acquire a", advice: /--ttl/u },
     { line: "acquire a --ttl 3600", advice: /write 3600s/u },
     { line: "acquire a --ttl 25h", advice: /from 100 ms to/u },
-    { line: "acquire a --ttl 1h --request-id job-7", advice: /not a UUID/u },
+    { line: "acquire a --ttl 1h --request-id job-7", advice: /not a random UUID/u },
+    { line: `acquire a --ttl 1h --request-id ${"0".repeat(32)}`, advice: /not a random UUID/u },
     { line: "acquire a --ttl 1h --permits 4/3", advice: /as in 1\/3/u },
     { line: "acquire a --ttl 1h --permits 1/3 --shared", advice: /cannot be used with/u },
     { line: "run a --shared --once-per 1h -- true", advice: /cannot be used with/u },
@@ -216,8 +272,14 @@ test("wrong command lines are refused with advice, release nothing, and do not q
 
 test("without a cluster, each command for leases exits with 69", async () => {
   const { id } = await q.lock.lease("far", { ttlMs: 3_600_000 });
-  const nowhere = { QUORATE_ENDPOINTS: `127.0.0.1:${(await freePorts(1))[0]}`, QUORATE_LEASE_ID: id };
-  const lines = ["acquire far --ttl 1h", "acquire far --ttl 1h --timeout 300ms", "extend", "release", "validate far 1"];
+  const nowhere = { QUORATE_ENDPOINTS: `127.0.0.1:${(await freePorts(1))[0]}` };
+  const lines = [
+    "acquire far --ttl 1h",
+    "acquire far --ttl 1h --timeout 300ms",
+    `extend --id ${id}`,
+    `release --id ${id}`,
+    "validate far 1",
+  ];
   for (const { code, stderr } of await Promise.all(lines.map((line) => lock(line, nowhere))))
     assert.equal(code, 69, stderr);
 });

@@ -4,7 +4,7 @@
  * 1. The request always has a request id: the user's, or one that is drawn here.
  * 2. The connection closes before the id is printed. That ends the session, and with it a request that still waits.
  * 3. If a signal has arrived by then, or the id cannot be printed, a second connection releases the lease.
- * 4. If the request has an unknown outcome, that connection first repeats it without waiting, which finds the lease.
+ * 4. If the request has an unknown outcome, that connection withdraws it instead.
  *
  * Invariants:
  * - Unless the id is printed, the lease is released, or the message names the request id that finds it.
@@ -15,6 +15,7 @@ import { devNull } from "node:os";
 
 import { hasCode, QuorateError, showDuration } from "@quorate/base";
 import { type Lease, LEASE_RULES, type LeaseOptions, type LockClient } from "@quorate/lock";
+import type { CallOptions } from "@quorate/machine";
 
 import { EXIT_LOCK_BUSY, Interruption } from "./exit-codes.ts";
 import { ID_VARIABLE, readSecret, reportFailure } from "./lease-use.ts";
@@ -81,9 +82,10 @@ async function termsOf(options: LeaseAcquireOptions): Promise<LeaseRequest["term
   const requestId = options.requestId === undefined ? crypto.randomUUID() : await readSecret(options.requestId);
   if (LEASE_RULES.requestId(requestId) !== "") {
     const message =
-      "--request-id is not a UUID. Draw a new random one for each attempt to do the work, as uuidgen does";
+      "--request-id is not a random UUID. Draw a new one for each attempt to do the work, as uuidgen does";
     throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
+  // A repetition must have the same `value`, so the default owner, which names this process, is left to the client.
   const value = owner === undefined ? {} : { value: new TextEncoder().encode(owner) };
   return { ...modeOf(options), ...value, ttlMs: ttl, delayMs: delay, requestId };
 }
@@ -126,9 +128,7 @@ async function waitForLease(
 
 /** Bypasses `process.stdout`, whose error would come later, and would end the process at once. */
 function printLease({ id, token, names, validMs }: Lease, { json }: CommonOptions): void {
-  const line = json
-    ? JSON.stringify({ id, token, names, validMs })
-    : `export ${ID_VARIABLE}=${id} QUORATE_FENCING_TOKEN=${token}`;
+  const line = json ? JSON.stringify({ id, token, names, validMs }) : shellLine(id, token);
   try {
     writeFileSync(STDOUT, `${line}\n`);
   } catch (cause) {
@@ -138,31 +138,54 @@ function printLease({ id, token, names, validMs }: Lease, { json }: CommonOption
 }
 
 /**
+ * Returns POSIX shell code that sets the id without exporting it, so that no called script inherits it. An assignment
+ * alone would export a variable that is exported already, and any variable under `set -a`. In dash, even `unset` does that.
+ */
+function shellLine(id: string, token: number): string {
+  const assign = `unset ${ID_VARIABLE}; ${ID_VARIABLE}=${id}`;
+  const assignUnexported = `case $- in *a*) set +a; ${assign}; set -a;; *) ${assign};; esac`;
+  return `${assignUnexported}; export QUORATE_FENCING_TOKEN=${token}`;
+}
+
+/**
  * Returns whether the request has certainly left no lease. A further signal ends the attempt.
  *
  * @param lease - null if the outcome of the request is unknown.
  */
-async function giveBack({ names, terms }: LeaseRequest, lease: Lease | null, options: CommonOptions): Promise<boolean> {
+async function giveBack(request: LeaseRequest, lease: Lease | null, options: CommonOptions): Promise<boolean> {
   using interruption = new Interruption();
   const limits = { timeoutMs: GIVE_BACK_MS, signal: interruption.signal };
   try {
     await withCluster({ ...options, timeout: GIVE_BACK_MS }, async ({ lock }) => {
-      const { id } = lease ?? (await lock.lease(names, { ...terms, ...limits, ifAvailable: true }));
-      await lock.release(id, limits);
+      await (lease === null ? withdraw(lock, request, limits) : lock.release(lease.id, limits));
     });
     return true;
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     if (error.reason === "lock-busy") return true;
-    if (!hasCode(error, "ABORTED") && !options.json) printMessage(`cannot withdraw the request (${error.code})`);
+    if (!hasCode(error, "ABORTED") && !options.json)
+      printMessage(`cannot withdraw the request: ${error.message} (${error.code})`);
     return false;
+  }
+}
+
+async function withdraw(lock: LockClient, { names, terms }: LeaseRequest, limits: CallOptions): Promise<void> {
+  const { requestId, value } = terms;
+  try {
+    await lock.withdraw(names, { ...limits, requestId, ...(value === undefined ? {} : { value }) });
+  } catch (error) {
+    if (!hasCode(error, "NOT_ACTIVE")) throw error;
+    // During a rolling upgrade, only a repetition finds the lease.
+    const { id } = await lock.lease(names, { ...terms, ...limits, ifAvailable: true });
+    await lock.release(id, limits);
   }
 }
 
 function leftLeaseError({ names, terms }: LeaseRequest, cause: unknown, options: LeaseAcquireOptions): QuorateError {
   const lock = names.join(", ");
   const flag = options.requestId === undefined ? `--request-id ${terms.requestId}` : "the same --request-id";
-  const message = `no id was printed, but a lease of ${lock} may exist for up to ${showDuration(terms.ttlMs)}. To get its id, repeat the command with ${flag}`;
+  const outage = cause instanceof QuorateError ? cause.detail["outage"] : undefined;
+  const message = `no id was printed, but a lease of ${lock} may exist for up to ${showDuration(terms.ttlMs)}. To get its id, repeat the command with ${flag}${outage === undefined ? "" : `\n${outage}`}`;
   const code = cause instanceof QuorateError ? cause.code : "ABORTED";
   return new QuorateError(code, message, { outcome: "unknown", detail: { lock }, cause, reason: null });
 }

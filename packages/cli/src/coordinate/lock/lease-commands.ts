@@ -16,6 +16,7 @@ import {
   ID_VARIABLE,
   type LeaseExtendOptions,
   type LeaseIdOptions,
+  lineWithId,
   releaseLease,
   validateToken,
 } from "./lease-use.ts";
@@ -24,19 +25,21 @@ import { withModeOptions } from "./lock-mode.ts";
 import { type CommonOptions, durationWithUnitBelow, wholeNumber } from "../../shared/options.ts";
 
 const ACQUIRE_HELP = `
-It prints a line for the shell, which sets ${ID_VARIABLE} and QUORATE_FENCING_TOKEN:
-  lease=$(quorate lock acquire deploy --ttl 10m) || exit
-  eval "$lease"
+It prints a line for the shell, which exports QUORATE_FENCING_TOKEN, and sets ${ID_VARIABLE} for this script alone:
+  ${ID_VARIABLE}=$(quorate lock acquire deploy --ttl 10m) || exit
+  eval "$${ID_VARIABLE}"
+  trap '${lineWithId("release")}' EXIT
 With --json, it prints id, token, names and validMs: for how long you may rely on the locks, counted from the start of
 the command. Nothing stops your work when the lease ends. If one command does all the work, prefer: quorate lock run
 
 After Ctrl-C, or if the id cannot be printed, quorate releases the lease. With --request-id it does not: repeat the
-command to get the same lease. Never share a request id between workers, because both would hold the lock.
+command, with the same --owner and token, to get the same lease. Draw a new request id for each lease, and never share
+one between workers, because both would hold the lock.
 
 The exit code is 0 if you have the lease, or:
   69   no cluster can be reached
   75   a lock is busy (with --try immediately, otherwise after --timeout; --timeout 0 waits without a limit)
-  76   the lease was revoked, or a later command with the same --request-id has taken its place in the queue`;
+  76   the lease was revoked, or the request with this --request-id has ended`;
 
 const EXTEND_HELP = `
 It never shortens a lease, and keeps the fencing token. The exit code is 0 if the lease is extended, or:
@@ -48,16 +51,15 @@ Without a name, it releases the lease with this id. The exit code is then 0, or:
   69   no cluster can be reached
   76   the lease had ended already, so somebody else may have had the lock during your work
 
-With a name and --force, it takes the lock from its holders, and ignores ${ID_VARIABLE}. A lease runs to its end, unless
-you add --now. The exit code is 1 if nobody holds the lock.`;
+With a name and --force, it takes the lock from its holders. A lease runs to its end, unless you add --now.
+The exit code is 1 if nobody holds the lock.`;
 
 const VALIDATE_HELP = `
 The holder may lose the lock right after the answer. The exit code is 0 if the lock is held with this token, or:
   69   no cluster can be reached
   76   it is not`;
 
-const ID_HELP = `id of the lease; - reads standard input (default: ${ID_VARIABLE}, which ps does not show)`;
-const ID_ADVICE = `To name a lease, set ${ID_VARIABLE} as quorate lock acquire has printed it, or pass --id`;
+const ID_HELP = "id of the lease; - reads it from standard input, which ps does not show";
 
 const parseTtlMs = durationBetween(LEASE_TTL_MS_MIN, LEASE_TTL_MS_MAX);
 const parseToken = wholeNumber(1, Number.MAX_SAFE_INTEGER);
@@ -112,7 +114,8 @@ function addExtend(command: Command): void {
     // Commander's own refusal would quote the argument, which may be the id.
     .allowExcessArguments()
     .hook("preAction", () => {
-      if (command.args.length > 0) command.error(`error: too many arguments. ${ID_ADVICE}`);
+      if (command.args.length > 0)
+        command.error(`error: too many arguments. To name a lease, write: ${lineWithId("extend")}`);
     })
     .action(async (options: LeaseExtendOptions) => {
       process.exitCode = await extendLease(options);
@@ -141,7 +144,9 @@ function addRelease(command: Command): void {
       if (name !== undefined && options.id !== undefined)
         refuse("the id names the locks of a lease, so leave out the name");
       if (name !== undefined && !options.force)
-        refuse(`a name needs --force, which takes the lock from its holder. ${ID_ADVICE}, and leave out the name`);
+        refuse(
+          `a name needs --force, which takes the lock from its holder. To release your lease, write: ${lineWithId("release")}`,
+        );
       process.exitCode = await (name === undefined ? releaseLease(options) : forceRelease(name, options));
     });
 }

@@ -8,8 +8,16 @@ import { EXIT_LOCK_BUSY, EXIT_LOCK_LOST, EXIT_NO_CLUSTER } from "./exit-codes.ts
 import { type CommonOptions, timeoutOf, withCluster } from "../../shared/options.ts";
 import { print, printError, printJson, printMessage } from "../../shared/output.ts";
 
-/** Other users of a machine can read its command lines, but not the environments of its processes. */
+/**
+ * The shell variable that `lock acquire` sets. No command reads it from the environment, which does not tell a
+ * script's own lease from that of its caller.
+ */
 export const ID_VARIABLE = "QUORATE_LEASE_ID";
+
+/** Returns the shell line that passes the id to a command. `echo` is built in, so `ps` does not show the id. */
+export function lineWithId(command: "extend" | "release"): string {
+  return `echo "$${ID_VARIABLE}" | quorate lock ${command} --id -`;
+}
 
 export interface LeaseIdOptions extends CommonOptions {
   readonly id?: string;
@@ -21,7 +29,7 @@ export interface LeaseExtendOptions extends LeaseIdOptions {
 
 /** Returns the exit code. The output leaves out the id, because scripts send it to their logs. */
 export async function extendLease(options: LeaseExtendOptions): Promise<number> {
-  const id = await readId(options, "");
+  const id = await readId(options, "extend");
   const ttl = options.ttl === undefined ? {} : { ttlMs: options.ttl };
   try {
     const lease = await withCluster(options, ({ lock }) => lock.extend(id, { ...timeoutOf(options), ...ttl }));
@@ -36,7 +44,7 @@ export async function extendLease(options: LeaseExtendOptions): Promise<number> 
 
 /** Returns the exit code. */
 export async function releaseLease(options: LeaseIdOptions): Promise<number> {
-  const id = await readId(options, ". To take a lock from its holder, write: quorate lock release NAME --force");
+  const id = await readId(options, "release");
   const names = decodeLeaseId(id).locks;
   try {
     const released = await withCluster(options, ({ lock }) => lock.release(id, timeoutOf(options)));
@@ -83,11 +91,16 @@ export async function readSecret(value: string): Promise<string> {
   return (value === "-" ? await text(process.stdin) : value).trim();
 }
 
-/** @param advice - follows the message for a missing id. */
-async function readId({ id }: LeaseIdOptions, advice: string): Promise<string> {
-  const given = id === undefined ? (process.env[ID_VARIABLE] ?? "").trim() : await readSecret(id);
+async function readId({ id }: LeaseIdOptions, command: "extend" | "release"): Promise<string> {
+  if (id === undefined) {
+    const force =
+      command === "release" ? "\nTo take a lock from its holder, write: quorate lock release NAME --force" : "";
+    const message = `the id of the lease is missing. It is never read from the environment, where it may be that of a calling script. In the script that has acquired the lease, write: ${lineWithId(command)}${force}`;
+    throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
+  }
+  const given = await readSecret(id);
   if (given === "") {
-    const message = `the id of the lease is missing. Set ${ID_VARIABLE} as quorate lock acquire has printed it, or pass --id${advice}`;
+    const message = `the id of the lease is empty, so there is nothing to ${command}. ${ID_VARIABLE} is set only in a script that has acquired a lease, and not in the scripts that it calls`;
     throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied" });
   }
   // Throws for anything but an id, before a connection is opened.
