@@ -129,6 +129,7 @@ export class ClientCore {
       this.endpointRequests?.failWaiting();
     }
     this.endpoints.keepConnected();
+    this.endpoints.warnOfOutage(nowMs, this.#isWaiting);
     // Session renewals and calls that may have been applied still wait. So the client must dial again.
     return Math.min(nextMs, this.endpoints.nextWakeMs(nowMs, this.#isWaiting));
   }

@@ -45,7 +45,10 @@ export interface ClientOptions {
    */
   readonly staysAtEndpoints?: boolean;
   readonly limits?: Partial<ClientLimits>;
-  /** Called when the client meets a second cluster or a node that a failover has left behind, or is no longer admitted. */
+  /**
+   * Called when the client waits in vain for a connection, meets a second cluster or a node that a failover has left
+   * behind, or is no longer admitted.
+   */
   readonly onWarning?: (message: string) => void;
 }
 

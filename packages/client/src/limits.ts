@@ -62,6 +62,8 @@ export interface ClientLimits {
    */
   readonly retryMsMin: number;
   readonly retryMsMax: number;
+  /** The client warns after requests or watches have waited this long without a connection. */
+  readonly outageWarningMs: number;
   /**
    * Longest time that `close()` waits for the log to close the session. After that, the session
    * expires by itself.
@@ -111,6 +113,7 @@ export const CLIENT_LIMITS: ClientLimits = {
   redialMsMax: 2000,
   retryMsMin: 10,
   retryMsMax: 500,
+  outageWarningMs: 5000,
   closeMs: 2000,
   watchWindowBytes: 1 << 20,
   outcomesMax: 4096,

@@ -35,7 +35,7 @@ export function createTokenDial({ clock, getToken, dialWith, onAccepted, onWarni
       // The user's function runs later, so that an exception cannot interrupt the client.
       if (!isFailing) clock.endOfTurn(() => onWarning?.(`cannot connect, and will retry: ${why}`));
       isFailing = true;
-      events.closed({ code: "", why });
+      events.closed({ code: "", why, hasWarned: true });
     };
     const open = (token: string): void => {
       if (waiting === null) return;

@@ -22,6 +22,8 @@ export interface ConnectionEnd {
   readonly code: "" | "WRONG_CLUSTER" | "DENIED";
   /** Explanation for the message of a `NO_REPLICA` error. */
   readonly why: string;
+  /** Whether the dial has warned of this failure, so that the client need not. */
+  readonly hasWarned?: boolean;
 }
 
 /**

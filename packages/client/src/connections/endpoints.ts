@@ -20,7 +20,7 @@ import { choosePauseMs, keyedFraction } from "../keyed-random.ts";
 import { type ClientLimits, TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import { type EndpointStatus, Link } from "./link.ts";
 import { OverdueLinks } from "./overdue-links.ts";
-import { type NoAnswerReport, createReport, NO_REFUSALS } from "./report.ts";
+import { type NoAnswerReport, createReport, isDisconnected, NO_REFUSALS, NO_REPORT } from "./report.ts";
 import { SpareLinks } from "./spare-links.ts";
 import type { Refusals } from "./refusals.ts";
 import type { Rollback } from "./succession.ts";
@@ -86,6 +86,8 @@ export class Endpoints {
   #hasOlderTimelines = false;
   /** The newest timeline that a warning has named. */
   #warnedTimeline = 0;
+  /** The present wait without a connection: its start, how long it must last for the next warning, and the last warning. */
+  #outage: { readonly sinceMs: number; warnAfterMs: number; words: string } | null = null;
   /** Cancels the timer of `keepConnected`; null if it is not set. */
   #cancelReconnect: (() => void) | null = null;
 
@@ -314,6 +316,30 @@ export class Endpoints {
         ? this.#wasConnected && report.code === "DENIED"
         : this.#cluster.id !== 0 && report.code === "WRONG_CLUSTER";
     return isLaterRefusal ? { ...report, detail: { ...report.detail, served: "earlier" } } : report;
+  }
+
+  /** Describes why no connection is open, for a wait that ends for another reason. Empty while one is open. */
+  reportOutage(): NoAnswerReport {
+    return isDisconnected(this.#links) ? createReport(this.#links, NO_REFUSALS) : NO_REPORT;
+  }
+
+  /**
+   * Warns if requests or watches wait in vain for a connection, because one without a time limit never gets an error.
+   * Warns again, with exponential backoff, if the errors change. It needs no timer: the end of each dial wakes the client.
+   */
+  warnOfOutage(nowMs: number, isWaiting: boolean): void {
+    if (!isWaiting || this.isClosed || !isDisconnected(this.#links)) {
+      this.#outage = null;
+      return;
+    }
+    const outage = (this.#outage ??= { sinceMs: nowMs, warnAfterMs: this.#options.limits.outageWarningMs, words: "" });
+    if (nowMs - outage.sinceMs < outage.warnAfterMs || this.#links.every((link) => link.hasDialWarned)) return;
+    const { code, words } = this.reportOutage();
+    // `#warnIfRefused` reports a refusal of this client.
+    if (code !== "NO_REPLICA" || words === outage.words) return;
+    outage.words = words;
+    outage.warnAfterMs = 2 * (nowMs - outage.sinceMs);
+    this.#warn(`still waiting for a connection. ${words}`);
   }
 
   /** @param refusals - the refused requests to the main group. */

@@ -117,6 +117,8 @@ export class Link {
   node: number;
   /** Why the last connection failed; empty while one is open, unless it `isForeign`. */
   why = "";
+  /** See `ConnectionEnd.hasWarned`. */
+  hasDialWarned = false;
   /**
    * `WRONG_CLUSTER` or `DENIED` if the replica refused this client when it was last dialled; empty if
    * not.
@@ -311,8 +313,10 @@ export class Link {
         this.#isDownloading = true;
         this.#noteSignOfLife(clock.nowMs());
       },
-      closed: ({ code, why }) => {
-        if (this.#connection === connection) this.#end(code, why);
+      closed: ({ code, why, hasWarned = false }) => {
+        if (this.#connection !== connection) return;
+        this.hasDialWarned = hasWarned;
+        this.#end(code, why);
       },
     });
     this.#connection = connection;

@@ -20,10 +20,13 @@ export interface NoAnswerReport {
    * Details for programs. `answering` and `silent` list the nodes or endpoints that answer, and those
    * that do not, separated by commas. `refused` is `client` if every node refuses this client. It is
    * absent if a node has only refused a request. `served` is `earlier` if they deny a client that they have served, or
-   * if it refuses the cluster that answers in place of its own.
+   * if it refuses the cluster that answers in place of its own. `outage` repeats `words` if no connection is open and one
+   * has failed, for errors that replace this one, such as those of locks.
    */
   readonly detail: Detail;
 }
+
+export const NO_REPORT: NoAnswerReport = { code: null, words: "", detail: {} };
 
 /**
  * Describes the state of the replicas as this client sees them.
@@ -51,16 +54,23 @@ export function createReport(
       .map((link) => (link.node === 0 ? link.endpoint : String(link.node)))
       .join(",");
   const [summary, action] = isForeign ? TWO_CLUSTERS : explainCode(code);
+  const words =
+    clusterRefusal || [summary, withFullStop(linkStates), action].filter((sentence) => sentence !== "").join(" ");
   return {
     code,
-    words:
-      clusterRefusal || [summary, withFullStop(linkStates), action].filter((sentence) => sentence !== "").join(" "),
+    words,
     detail: {
       answering: listNames(true),
       silent: listNames(false),
       ...(clientRefusal === null ? {} : { refused: "client" }),
+      ...(isDisconnected(links) ? { outage: words } : {}),
     },
   };
+}
+
+/** Returns whether no connection is open, and at least one has failed. */
+export function isDisconnected(links: readonly Link[]): boolean {
+  return !links.some((link) => link.isOpen) && links.some((link) => link.why !== "");
 }
 
 /** Returns why every node refuses this client; null if one does not, or if the reasons differ. */

@@ -239,7 +239,11 @@ export class EndpointRequests {
       };
       let stopLimit = (): void => undefined;
       this.#openRequests.add(request);
-      stopLimit = limitCall(clock, timeoutMs, signal, request.fail);
+      stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => {
+        const { words, detail } = endpoints.reportOutage();
+        // `fail` adds the last full stop.
+        request.fail(code, `${why}. ${words}`.trimEnd().slice(0, -1), detail);
+      });
       wakeAt(0);
     });
   }

@@ -14,6 +14,7 @@ import { createGroupLinks, type GroupLinks, type GroupLinksOptions } from "../ro
 import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
 import { findSizeRefusal } from "../request-size.ts";
+import { waitError } from "../requests/request-errors.ts";
 import { Requests } from "../requests/requests.ts";
 import type { Session } from "../requests/session.ts";
 import { Sessions } from "../sessions/sessions.ts";
@@ -171,10 +172,15 @@ export class GroupClient implements Caller {
     return new Promise((resolve, reject) => {
       const stopLimit = limitCall(this.#clock, timeoutMs, signal, (code, why) =>
         reject(
-          new QuorateError(code, `${what}: ${why}. The log is still being asked; ask again.`, {
-            outcome: "unknown",
-            request,
-          }),
+          waitError(
+            code,
+            `${what}: ${why}. The log is still being asked; ask again.`,
+            this.links.endpoints.reportOutage(),
+            {
+              outcome: "unknown",
+              request,
+            },
+          ),
         ),
       );
       this.#sessions.settle(session, request.number, (settlement) => {

@@ -62,6 +62,16 @@ export function timeoutError(
   });
 }
 
+/** Creates the error of a wait that its time limit or its signal has ended. `report` may be empty. */
+export function waitError(
+  code: Code,
+  message: string,
+  { words, detail }: NoAnswerReport,
+  options: QuorateErrorOptions = { outcome: "not-applied" },
+): QuorateError {
+  return new QuorateError(code, `${message} ${words}`.trimEnd(), { ...options, detail });
+}
+
 /** Creates the error for a refusal that ends the request. Its code must be known. */
 export function refusalError(request: Request, frame: ErrorFrame): QuorateError {
   const code = frame.code as Code;

@@ -30,7 +30,7 @@ import { type Clock, type Code, IdMap, type LeaseTime, nameNodes, onAbort, Quora
 import { IS_PATIENT, isUrgent, type PatientCallOptions, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Link } from "../connections/link.ts";
-import type { NoAnswerReport } from "../connections/report.ts";
+import { type NoAnswerReport, NO_REPORT } from "../connections/report.ts";
 import type { ClientLimits } from "../limits.ts";
 import { FINAL_CODES } from "../retry/final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
@@ -756,10 +756,11 @@ export class Requests implements RequestOwner {
     if (chooseResponder(content) === "any" && link !== null) this.#options.links.replicas.preferOthers(link);
     if (request.shortcut === "taken" && link !== null) this.#options.links.nearest.avoid(link);
     const outcome = request.mayBeApplied ? "unknown" : "not-applied";
+    const { words, detail } = code === "ABORTED" ? this.#options.links.endpoints.reportOutage() : NO_REPORT;
     const error =
       code === "DEADLINE"
         ? timeoutError(request, outcome, why, this.#report())
-        : requestError(request, code, why, { outcome });
+        : requestError(request, code, why, { outcome, explanation: words, detail });
     const canAskForOutcome = code === "DEADLINE" || code === "ABORTED";
     if (outcome !== "unknown" || session === null || !canAskForOutcome) return this.#finish(request, error, null);
     // Otherwise, each timeout would free capacity for a further call, and add a `settle` to the load.

@@ -10,7 +10,8 @@ import {
 import { keyedInteger } from "../keyed-random.ts";
 import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
-import type { NoAnswerReport } from "../connections/report.ts";
+import { waitError } from "../requests/request-errors.ts";
+import { type NoAnswerReport, NO_REPORT } from "../connections/report.ts";
 import { createRequestId, type OnEnd, type Request } from "../requests/request.ts";
 import { tryDecode } from "../try-decode.ts";
 import { Session } from "../requests/session.ts";
@@ -65,7 +66,6 @@ const TTL_FACTOR_MAX = 64;
 const USED_IDS_MAX = 16;
 /** No node has this cluster id, so the client sends no request of a session that has it. */
 const LOST_CLUSTER = -1;
-const NO_REPORT: NoAnswerReport = { code: null, words: "", detail: {} };
 
 /**
  * Manages the session of a client in one group. There is one session at a time. This class opens
@@ -173,13 +173,10 @@ export class Sessions {
       };
       this.#waiting.add(waiter);
       stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => {
-        const { code: cause, words, detail } = code === "DEADLINE" ? report() : NO_REPORT;
-        waiter.reject(
-          new QuorateError(cause ?? code, `No session was opened: ${why}. ${words}`.trimEnd(), {
-            outcome: "not-applied",
-            detail,
-          }),
-        );
+        const found = report();
+        const message = `No session was opened: ${why}.`;
+        if (code === "DEADLINE") waiter.reject(waitError(found.code ?? code, message, found));
+        else waiter.reject(waitError(code, message, "outage" in found.detail ? found : NO_REPORT));
       });
       wakeAt(0);
     });

@@ -1,9 +1,10 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import type { Clock, QuorateError } from "@quorate/base";
 import { ENDS_WITH_CLUSTER, type InternalWatchOptions, type Reply } from "@quorate/machine";
 import type { GroupLinks } from "../routing/group-links.ts";
 import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
+import { waitError } from "../requests/request-errors.ts";
 import { Watch, type WatchOwner } from "./watch.ts";
 
 /** What `Watches` needs from the other parts of the client. */
@@ -72,13 +73,13 @@ export class Watches implements WatchOwner {
     request: (afterRevision: number) => Uint8Array,
     options: InternalWatchOptions,
   ): AsyncIterator<Reply, undefined> {
-    const { clock, limits } = this.#options;
+    const { clock, limits, links } = this.#options;
     const { timeoutMs = 0, signal, newestOnly = false, [ENDS_WITH_CLUSTER]: endsWithCluster = false } = options;
     const { watchWindowBytes: windowBytes, timeoutMs: overloadedMs } = limits;
     const watch = new Watch(this, { machine, request, limits, windowBytes, overloadedMs, newestOnly, endsWithCluster });
     this.#openWatches.add(watch);
     watch.onEnd = limitCall(clock, timeoutMs, signal, (code, why) =>
-      watch.end(new QuorateError(code, `The watch of "${machine}" ended: ${why}.`, { outcome: "not-applied" })),
+      watch.end(waitError(code, `The watch of "${machine}" ended: ${why}.`, links.endpoints.reportOutage())),
     );
     this.#resume(watch);
     this.#options.wakeAt(0);

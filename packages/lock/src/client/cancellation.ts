@@ -1,7 +1,7 @@
 import { forwardAbort, onAbort, QuorateError } from "@quorate/base";
 
 import { joinNames } from "./errors.ts";
-import type { DiagnosedRequest, WaitDiagnosis } from "./wait-diagnosis.ts";
+import { type DiagnosedRequest, outageOf, type WaitDiagnosis } from "./wait-diagnosis.ts";
 
 type Acquisition = DiagnosedRequest & { readonly signal: AbortSignal | undefined };
 
@@ -69,7 +69,8 @@ export class Cancellation {
     if ((this.#isTimedOut || hasCommandExpired) && signal?.aborted !== true)
       return diagnosis.createError(`within ${timeoutMs} ms`, error);
     const names = joinNames(this.#acquisition);
-    const message = `Acquiring ${names}: the signal fired. The request is withdrawn in the background.`;
-    return new QuorateError("ABORTED", message, { outcome: "not-applied", detail: { lock: names }, cause: error });
+    const detail = { lock: names, ...outageOf(error) };
+    const message = `Acquiring ${names}: the signal fired. The request is withdrawn in the background. ${detail.outage ?? ""}`;
+    return new QuorateError("ABORTED", message.trimEnd(), { outcome: "not-applied", detail, cause: error });
   }
 }

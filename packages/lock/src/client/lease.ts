@@ -40,7 +40,7 @@ import {
 } from "./errors.ts";
 import { encodeLeaseId } from "./lease-id.ts";
 import type { Lease } from "./lock-client.ts";
-import { WaitDiagnosis } from "./wait-diagnosis.ts";
+import { outageOf, WaitDiagnosis } from "./wait-diagnosis.ts";
 
 /** A new lease is extended at most this often, if half of its time has passed before the reply arrives (lock rule 3). */
 const REFRESHES_MAX = 2;
@@ -263,6 +263,7 @@ function unsettledError(acquisition: LeaseAcquisition, error: QuorateError): Quo
   const advice = acquisition.requester
     ? "Repeat the request with the same requestId, or withdraw it."
     : "This client keeps trying to release it, and otherwise it expires. Pass a requestId to be able to repeat such a request.";
-  const message = `Acquiring ${lock}: the wait ended before the cluster had answered, so the lease may exist. ${advice}`;
-  return new QuorateError(error.code, message, { outcome: "unknown", detail: { lock }, cause: error });
+  const detail = { lock, ...outageOf(error) };
+  const message = `Acquiring ${lock}: the wait ended before the cluster had answered, so the lease may exist. ${advice} ${detail.outage ?? ""}`;
+  return new QuorateError(error.code, message.trimEnd(), { outcome: "unknown", detail, cause: error });
 }

@@ -62,13 +62,17 @@ export class WaitDiagnosis {
     this.#cancel?.();
   }
 
-  /** @param limit - follows the words "not granted". */
+  /**
+   * @param limit - follows the words "not granted".
+   * @param cause - the error of the step that the deadline has interrupted.
+   */
   async createError(limit: string, cause?: unknown): Promise<QuorateError> {
     const finding = await this.#find();
     const lock = this.#request.wants.map((want) => want.lock).join(", ");
     const { reason, text, detail } = explain(finding, this.#estimateLogTimeMs());
-    const message = `Acquiring ${lock}: not granted ${limit}, because ${WORDS[reason]}. ${text}`;
-    return errorWithReason(reason, message, { detail: { lock, ...detail }, cause });
+    const outage = outageOf(cause);
+    const message = `Acquiring ${lock}: not granted ${limit}, because ${WORDS[reason]}. ${outage.outage ?? text}`;
+    return errorWithReason(reason, message, { detail: { lock, ...detail, ...outage }, cause });
   }
 
   /** A read reports the time of the last entry, which is old if the log is idle. */
@@ -110,6 +114,12 @@ export class WaitDiagnosis {
       return error instanceof QuorateError && error.code === "DENIED" ? "busy" : "unanswered";
     }
   }
+}
+
+/** Returns the detail in which the client has named the errors of its connections, if none was open. */
+export function outageOf(error: unknown): { readonly outage?: string } {
+  const outage = error instanceof QuorateError ? error.detail["outage"] : undefined;
+  return typeof outage === "string" ? { outage } : {};
 }
 
 function explain(
