@@ -1,41 +1,16 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
-import { connect, freePorts, type Quorate, startTestCluster, type TestCluster } from "quorate";
+import { connect, type Quorate, startTestCluster, type TestCluster } from "quorate";
 import { lacks } from "../deploy/files.ts";
-import { finished } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
+import { fileOfMode, startHaproxy } from "./haproxy.ts";
 
-const PAGE = new URL("../../docs/operating/cluster.md", import.meta.url);
 /**
  * Ten of them lose their connections, and dial again. Round robin sends three of these dials to the stopped node, so
  * clients that dial only once at a time always lose locks.
  */
 const HOLDERS = 30;
 const PATIENT = { timeoutMs: limitMs(30_000) };
-
-/** Starts HAProxy with the configuration of the manual, and the addresses of `cluster`. */
-async function startHaproxy(cluster: TestCluster) {
-  const endpoint = `127.0.0.1:${(await freePorts(1))[0]}`;
-  const configuration = /```haproxy\n(.*?)```/su
-    .exec(readFileSync(PAGE, "utf8"))![1]!
-    .replace(/127\.0\.0\.(\d):7401/gu, (_, node) => cluster.endpoints[node - 1]!.replace("ws://", ""))
-    .replace("127.0.0.1:7400", endpoint);
-  const file = join(cluster.folder, "haproxy.cfg");
-  writeFileSync(file, configuration);
-  const child = spawn("haproxy", ["-db", "-n", "500", "-f", file]);
-  const ended = finished(child);
-  return {
-    endpoint,
-    async [Symbol.asyncDispose]() {
-      child.kill("SIGKILL");
-      const { code, stderr } = await ended;
-      assert.equal(code, null, `HAProxy has ended by itself: ${stderr}`);
-    },
-  };
-}
 
 /** HAProxy drops a node whose first check fails. */
 async function awaitReadiness({ endpoints }: TestCluster): Promise<void> {
@@ -55,7 +30,9 @@ test(
   async () => {
     await using cluster = await startTestCluster({ groups: 1 });
     await awaitReadiness(cluster);
-    await using haproxy = await startHaproxy(cluster);
+    const withoutTls = fileOfMode("tcp").replace(/ check-ssl .*/u, "");
+    const nodes = cluster.endpoints.map((endpoint) => new URL(endpoint).host);
+    await using haproxy = await startHaproxy(withoutTls, cluster.folder, nodes);
     await using direct = connect(cluster.endpoints);
     const holders: { client: Quorate; signal: AbortSignal }[] = [];
     const clients: Quorate[] = [];

@@ -8,6 +8,7 @@ import { after, test } from "node:test";
 
 import { formatOwnerUri } from "@quorate/net/node";
 
+import { parseNames, planNames } from "../../../packages/cli/src/security/certificate-names.ts";
 import {
   inspectAuthority,
   makeAuthority,
@@ -123,4 +124,46 @@ test("an authority whose name Go refuses is recognized", () => {
   const der = new X509Certificate(authority.cert).raw.toString("latin1").replaceAll(/\f(?=.Quorate)/gsu, "\x13");
   const cert = new X509Certificate(Buffer.from(der, "latin1")).toString();
   assert.ok(inspectAuthority({ ...authority, cert }).hasMalformedName);
+});
+
+test("further names survive a renewal and new nodes, and give no node the address of another", async () => {
+  const folder = folderWith({});
+  const run = (line: string) => quorate(["certs", "--cluster", "c", "--folder", folder, ...line.split(" ")]);
+  const namesOf = (node: number) =>
+    new X509Certificate(readNodeTls(join(folder, `node-${node}`), "c", node).cert!).subjectAltName;
+  const expected = (node: number, host: string) =>
+    `URI:quorate://c/node/${node}, DNS:${host}, DNS:localhost, IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1, ` +
+    "DNS:locks.example, IP Address:10.0.0.9, IP Address:2001:DB8:0:0:0:0:0:9";
+  for (const line of [
+    "--peers 1=a:1 --names Locks.example,10.0.0.9 --names 2001:db8::9,localhost",
+    "--peers 1=a:1,2=b:1",
+    "--peers 1=moved:1 --renew",
+  ]) {
+    const { code, stderr } = await run(line);
+    assert.deepEqual({ code, stderr }, { code: 0, stderr: "" }, line);
+  }
+  assert.deepEqual([namesOf(1), namesOf(2)], [expected(1, "moved"), expected(2, "b")]);
+  assert.doesNotMatch(new X509Certificate(readFileSync(join(folder, "client", "tls.crt"))).subjectAltName!, /DNS|IP/u);
+
+  const plan = (hosts: Record<number, string>, given: readonly string[], renew = false) => {
+    const listed = new Map(Object.entries(hosts).map(([node, host]) => [Number(node), host]));
+    return planNames({ folder, hosts: listed, given, renew });
+  };
+  assert.throws(() => plan({ 1: "moved" }, ["B"], true), /b is the address of node 2/u);
+  assert.throws(() => plan({ 3: "2001:DB8:0::9" }, []), /2001:db8::9 is the address of node 3/u);
+  assert.throws(() => plan({ 1: "moved" }, ["new.example"]), /without the name new.example. Add --renew/u);
+  assert.match(plan({ 1: "moved" }, ["new.example"], true).outdated.join(), /^the certificate of node 2 .* in new/u);
+  // The certificates that are kept still have a name that is dropped.
+  writeFileSync(join(folder, "ca", "names.txt"), "locks.example\n");
+  assert.throws(() => plan({ 3: "10.0.0.9" }, []), /node 1 is valid for 10.0.0.9, the address of node 3/u);
+  writeFileSync(join(folder, "node-1", "tls.crt"), "damaged");
+  assert.deepEqual(plan({ 1: "a", 2: "b", 3: "10.0.0.9" }, [], true), { names: ["locks.example"], outdated: [] });
+  writeFileSync(join(folder, "ca", "names.txt"), "locks.example:443\n");
+  assert.throws(() => plan({ 1: "a" }, []), /names.txt is not a name/u);
+});
+
+test("a further name is a DNS name or an IP address, and nothing else", () => {
+  assert.deepEqual(parseNames(HOSTS.join(", ")), HOSTS);
+  const wrong = ["", "lb:443", "https://lb", "quorate://c/node/2", "*.example", "a/b", 'a"b', "a..b", "10.1", "[::1]"];
+  for (const text of wrong) assert.throws(() => parseNames(text), /Give DNS names or IP addresses/u, text);
 });

@@ -7,6 +7,7 @@ import { formatOwnerUri } from "@quorate/net/node";
 import type { Command } from "commander";
 import { parseHostAndPort } from "@quorate/sdk";
 import { TLS_FILES } from "@quorate/server";
+import { LOCAL_HOSTS, NAMES_FILE, parseNames, planNames, storeNames } from "./certificate-names.ts";
 import type { CertificateWithKey } from "./make-certificates.ts";
 import { ignoreInGit } from "../shared/git-ignore.ts";
 import { wholeNumber } from "../shared/options.ts";
@@ -16,18 +17,13 @@ import { parsePeers } from "../start/serve/serve.ts";
 interface CertsOptions {
   readonly cluster: string;
   readonly peers: ReadonlyMap<number, string>;
+  readonly names?: readonly string[];
   readonly client: string;
   readonly folder: string;
   readonly days: number;
   readonly renew: boolean;
   readonly json: boolean;
 }
-
-/**
- * Each node's certificate is also valid for these names, because commands on the same machine use
- * them.
- */
-const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
 const HELP = `
 Makes one folder for each node and one for a client, each with ca.crt, tls.crt and tls.key, and the
@@ -36,7 +32,10 @@ copy "ca" to the nodes, because everybody who has ca.key can make certificates t
 
 Run it again with further nodes in --peers to add theirs. Folders that exist are kept, unless you say
 --renew. A running node uses a renewed certificate within a second after its files have changed.
-No certificate is valid for longer than the authority, which lasts ten years.`;
+No certificate is valid for longer than the authority, which lasts ten years.
+
+Clients that connect through a load balancer need its name or address in --names. The file ca/${NAMES_FILE}
+keeps these names for later runs. To drop one, delete its line, and run the command with --renew.`;
 
 const REPLACE_AUTHORITY =
   'Make a new one in another --folder, as "Replace the authority" in docs/operating/security.md explains';
@@ -47,6 +46,7 @@ export function addCerts(program: Command): void {
     .command("certs")
     .requiredOption("--cluster <name>", "name of the cluster")
     .requiredOption("--peers <list>", "the nodes with their addresses: 1=host:port,2=host:port,…", parsePeers)
+    .option("--names <list>", "further DNS names and IP addresses for every node's certificate", parseNames)
     .option("--client <name>", "name of the client; its certificate allows everything", "client")
     .option("--folder <folder>", "where to make the folders", "certs")
     .option("--days <number>", "days until the certificates expire", wholeNumber(1, 3_650), 825)
@@ -59,14 +59,19 @@ export function addCerts(program: Command): void {
 /** Loaded late, because the help and the completion script load this file too. */
 const loadX509 = () => import("./make-certificates.ts");
 
-async function makeCerts({ cluster, peers, client, folder, days, renew, json }: CertsOptions): Promise<void> {
+async function makeCerts(options: CertsOptions): Promise<void> {
+  const { cluster, peers, client, folder, days, renew, json } = options;
+  const hosts = new Map([...peers].map(([node, peer]) => [node, parseHostAndPort(peer).host]));
+  const { names, outdated } = planNames({ folder, hosts, given: options.names ?? [], renew });
   const { makeCertificate } = await loadX509();
   const authority = await readOrCreateAuthority(join(folder, "ca"), cluster, days);
-  const subjects = [...peers].map(([node, peer]) => ({
+  if (options.names !== undefined) await storeNames(folder, names);
+  for (const warning of outdated) printMessage(warning);
+  const subjects = [...hosts].map(([node, host]) => ({
     folder: join(folder, `node-${node}`),
     name: `node ${node} of ${cluster}`,
     uri: formatOwnerUri(cluster, { node }),
-    hosts: [...new Set([parseHostAndPort(peer).host, ...LOCAL_HOSTS])],
+    hosts: [...new Set([host, ...LOCAL_HOSTS, ...names])],
   }));
   const operator = { folder: join(folder, client), name: client, uri: formatOwnerUri(cluster, { client }), hosts: [] };
   const newFolders: string[] = [];
