@@ -62,3 +62,8 @@ export function nodePlatform(): Platform {
   const onWarning = (message: string): void => process.emitWarning(message, "QuorateWarning");
   return { clock, createDial, seed: randomSeed(), idSeed: randomSeed(), owner, staysAtOneNode: false, onWarning };
 }
+
+/** This client does not warn while it cannot connect, because the node has events of its own for that. */
+export function connectToArbiter(options: ConnectOptions): Quorate {
+  return connectFrom({ ...nodePlatform(), limits: { outageWarningMs: Infinity } }, options);
+}

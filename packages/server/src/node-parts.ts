@@ -20,7 +20,7 @@ import {
 } from "@quorate/net/node";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { connectFrom, parseHostAndPort, type Quorate } from "@quorate/sdk";
+import { parseHostAndPort, type Quorate } from "@quorate/sdk";
 import { computeFileBudget, computeRowFilesMax, connectionLimits, describeLowFileLimit } from "./connection-limits.ts";
 import { type EtcdListener, listenForEtcd } from "./etcd-listener.ts";
 import { guardCallback } from "./guard-callback.ts";
@@ -52,7 +52,7 @@ import { streamBackup } from "./snapshot/stream-backup.ts";
 import { WATCHDOG_PULSE, watchSteps } from "./step-watchdog.ts";
 import { measureThreadPool } from "./thread-pool.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
-import { nodePlatform } from "./connect.ts";
+import { connectToArbiter } from "./connect.ts";
 
 /** Number of heartbeats that a leader sends within one election timeout. */
 const HEARTBEATS_PER_TIMEOUT = 6;
@@ -313,16 +313,12 @@ export class NodeParts {
       zone,
       site,
       connectArbiter: (options) =>
-        // An arbiter that cannot be reached has events of its own.
-        connectFrom(
-          { ...nodePlatform(), limits: { outageWarningMs: Infinity } },
-          {
-            ...options,
-            ...(tls === undefined ? {} : { tls }),
-            ...(token === undefined ? {} : { token }),
-            onWarning: (what) => this.#observation.emit({ kind: "nodes-differ", what: `at the arbiter, ${what}` }),
-          },
-        ),
+        connectToArbiter({
+          ...options,
+          ...(tls === undefined ? {} : { tls }),
+          ...(token === undefined ? {} : { token }),
+          onWarning: (what) => this.#observation.emit({ kind: "nodes-differ", what: `at the arbiter, ${what}` }),
+        }),
       passSigner: this.#security.access?.passSigner,
       etcdUrl: this.#options.etcd === undefined ? undefined : () => this.#etcd?.url ?? "",
       machines,
