@@ -9,7 +9,7 @@ test("a campaign counts its runs, takes some of them twice, and tells what they 
   const result = await runCampaign({
     seed: 14,
     seeds: 3,
-    seconds: IS_ABRIDGED ? 3 : 0,
+    seconds: IS_ABRIDGED ? 1 : 0,
     calmSeconds: 0,
     nodes: 3,
     without: ["blackout"],

@@ -31,11 +31,18 @@ function planWithOneWorkload(scenario) {
 
 // Campaigns repeat every 25th run, and so check the other scenarios.
 const REPEATED = IS_ABRIDGED ? [] : ["standby", "health", "links"];
-/**
- * In their place, each CI run has the failover below, `health.slow.test.ts`, the models of standby and registers,
- * `cluster/sites.slow.test.ts`, `cluster/poor-links.slow.test.ts` and `client/overload.test.ts`.
- */
-const FOR_RELEASE = new Set(["losses", "health", "standby", "registers", "sites", "links", "overload"]);
+/** For each of these scenarios, every CI run has a cheaper test of its subject. */
+const FOR_RELEASE = new Set([
+  "embedded", // cluster/local-state.slow.test.ts
+  "halts", // cluster/replica-failure.slow.test.ts
+  "health", // health.slow.test.ts
+  "links", // cluster/poor-links.slow.test.ts
+  "losses", // the failover below
+  "overload", // client/overload.test.ts
+  "registers", // model/registers.test.ts
+  "sites", // cluster/sites.slow.test.ts
+  "standby", // model/standby.test.ts
+]);
 
 for (const { name } of SCENARIOS.filter((scenario) => !REPEATED.includes(scenario.name))) {
   const declare = FOR_RELEASE.has(name) ? releaseTest : test;
