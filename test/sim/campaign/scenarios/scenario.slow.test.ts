@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runOnce } from "@quorate/sim";
 import { IS_ABRIDGED, releaseTest } from "../../../abridged.ts";
+import { accounts, keysIn } from "../../../cluster/transactions/accounts.ts";
 import { hasDataOnDisk } from "../../../../sim/src/world/facts/data-limits.ts";
 import { areDefaults } from "../../../../sim/src/world/facts/low-limits.ts";
 import { configOf } from "../../../../sim/src/campaign/faults/swarm.ts";
@@ -34,12 +35,10 @@ const REPEATED = IS_ABRIDGED ? [] : ["standby", "health", "links"];
 /** For each of these scenarios, every CI run has a cheaper test of its subject. */
 const FOR_RELEASE = new Set([
   "embedded", // cluster/local-state.slow.test.ts
-  "halts", // cluster/replica-failure.slow.test.ts
   "health", // health.slow.test.ts
-  "links", // cluster/poor-links.slow.test.ts
   "losses", // the failover below
   "overload", // client/overload.test.ts
-  "registers", // model/registers.test.ts
+  "service", // cluster/ranges/moves.slow.test.ts, cluster/small-disks.slow.test.ts, cluster/rooms/dates.slow.test.ts
   "sites", // cluster/sites.slow.test.ts
   "standby", // model/standby.test.ts
 ]);
@@ -116,10 +115,31 @@ test("enough runs have the default limits, under which time and repeated work ar
   assert.ok(shareOf(seeds.filter(planOf).map((seed) => caseOf(seed, planOf(seed)).config)) > 1 / 8);
 });
 
+const KILL_AT_DECIDE = { kind: "kill", step: "decide", gapMs: 0, forMs: 100, node: 1, peer: 0, randomBits: 0 };
+
 test("a fault that aims at a step strikes there", async () => {
+  const { config } = caseOf(SEED, namedPlanOf("one-site", SEED));
+  const scenario = {
+    async run(run) {
+      const cluster = await run.startCluster({ nodes: 3, groups: 3, machines: [accounts] });
+      const q = cluster.connect();
+      const [from, to] = [2, 3].map((group) => q.keyed(accounts).at(keysIn(group)[0]));
+      await from.call(1);
+      await Promise.all([
+        run.disturb({ ms: 500, clusters: [cluster] }),
+        q.atomic().call(from, -1).call(to, 1).commit(),
+      ]);
+      await awaitRecovery(cluster);
+    },
+  };
+  const { faultLines, violation } = await runScenario(scenario, config, SEED, [KILL_AT_DECIDE]);
+  assert.equal(violation, null);
+  assert.match(faultLines.get(0), /at decide, node \d is killed/u);
+});
+
+releaseTest("a fault that aims at a step of a workload strikes there", async () => {
   const { config } = caseOf(SEED, { scenario: "one-site", workloads: ["bank"], turn: 0 });
-  const fault = { kind: "kill", step: "decide", gapMs: 0, forMs: 100, node: 1, peer: 0, randomBits: 0 };
-  const { faultLines, violation } = await runOnce(config, SEED, [fault]);
+  const { faultLines, violation } = await runOnce(config, SEED, [KILL_AT_DECIDE]);
   assert.equal(violation, null);
   assert.match(faultLines.get(0), /at decide, node \d is killed/u);
 });
