@@ -1,15 +1,29 @@
-/** The operations on leases (lock rules 7, 9 and 10). Clients share their ids and their requests. */
-import { decodeLeaseId, encodeLeaseId, type Lease, type LeaseOptions, type Want } from "@quorate/lock";
+/** The operations on leases (lock rules 7, 9, 10 and 15). Clients share their ids and their requests. */
+import { CLOCK_LAG_MS_MAX } from "@quorate/base";
+import {
+  decodeLeaseId,
+  encodeLeaseId,
+  type Lease,
+  type LeaseOptions,
+  RELAY,
+  type Relay,
+  type Want,
+} from "@quorate/lock";
 import { LeaseBelief } from "../ghost/lease-belief.ts";
+import { RequestRecord } from "../ghost/request-record.ts";
 import { requestIdOf } from "../../world/seeded-secrets.ts";
-import type { LeaseRequest, LockTurn } from "./lock-turn.ts";
+import type { LeaseRequest, LockTurn, RepeatableRequest } from "./lock-turn.ts";
 
 const TTLS_MS = [100, 100, 200, 600];
 const PAUSE_MS_MAX = 60;
 const STEPS_MAX = 3;
 const GIVE_UP_MS_MAX = 100;
 /** Other clients use one of the latest so many leases or requests. */
-const RECENT_COUNT = 3;
+export const RECENT_COUNT = 3;
+/** The allowances for drift take 4 % of a lease, and at most a tenth for the wait. */
+const USABLE_SHARE_MIN = 0.8;
+/** After a wait of so many times its time to live, a lease needs the extension of lock rule 15. */
+const LONG_WAIT_TTLS = 5;
 /** Whoever has the id may rely on a lease, whatever happens to the client that took it. */
 const ANY_PROCESS = { isAlive: true, isStopped: false };
 
@@ -19,20 +33,32 @@ export async function leaseAndWork(
   wants: readonly Want[],
   terms: Omit<LeaseOptions, "ttlMs">,
 ): Promise<void> {
-  const { client, leases, randomBits } = turn;
-  const isRepeatable = randomBits(70) % 2 === 0;
-  const ttlMs = TTLS_MS[randomBits(71) % TTLS_MS.length]!;
-  const options = { ...terms, ttlMs, ...(isRepeatable ? { requestId: requestIdOf(leases.requests.length) } : {}) };
-  if (isRepeatable) leases.requests.push({ wants, options });
+  const { client, randomBits } = turn;
+  const options = { ...terms, ttlMs: TTLS_MS[randomBits(71) % TTLS_MS.length]! };
+  const request = randomBits(70) % 2 === 0 ? addRequest(turn, wants, options, false) : { wants, options };
   const abort = new AbortController();
   if (randomBits(72) % 4 === 0) client.process.clock.after(randomBits(73) % GIVE_UP_MS_MAX, () => abort.abort());
-  await work(turn, await take(turn, { wants, options: { ...options, signal: abort.signal } }));
+  await work(turn, await take(turn, { ...request, options: { ...options, signal: abort.signal } }));
 }
 
-/** Repeats a recent request of any client, which may still wait, hold its lease, or have ended. */
-export async function repeatRequest(turn: LockTurn): Promise<void> {
-  const request = turn.leases.requests.at(-1 - (turn.randomBits(74) % RECENT_COUNT));
-  if (request !== undefined) await work(turn, await take(turn, request));
+/**
+ * Creates a request that all clients may repeat.
+ *
+ * @param isOld - whether its copies go without a requester.
+ */
+export function addRequest(
+  { world, leases, randomBits }: LockTurn,
+  wants: readonly Want[],
+  options: LeaseOptions,
+  isOld: boolean,
+): RepeatableRequest {
+  const requestId = requestIdOf(leases.requests.length);
+  if (isOld) leases.oldSecrets.add(requestId);
+  const record = isOld ? null : new RequestRecord(requestId, world.report);
+  const [tokenName, owner] = [["", "web"][randomBits(100) % 2]!, [undefined, "worker"][randomBits(101) % 2]];
+  const request = { wants, options, requestId, record, tokenName, owner };
+  leases.requests.push(request);
+  return request;
 }
 
 /** Extends or releases a recent lease of any client, which may have ended. */
@@ -56,24 +82,87 @@ async function releaseByWrongId({ world, client, locks, randomBits }: LockTurn, 
     world.report("I1", `client ${client.id} has released ${belief.names.join(" and ")} by a wrong id`);
 }
 
-async function take(turn: LockTurn, { wants, options }: LeaseRequest): Promise<LeaseBelief> {
-  const { world, client, locks, leases } = turn;
+/**
+ * Calls `lease`, as a node does for an HTTP caller if the request has a `requestId`.
+ *
+ * @returns the lease, and the function that gives it back.
+ */
+export async function sendCopy(
+  turn: LockTurn,
+  request: LeaseRequest | RepeatableRequest,
+): Promise<{ readonly lease: Lease; readonly decline: () => Promise<void> }> {
+  const { client, locks, roundTripsMs } = turn;
+  const [calledMs, earlierCount] = [client.process.clock.nowMs(), roundTripsMs.length];
+  let decline: (() => Promise<void>) | undefined;
+  const relay = {
+    defaultValue: encodeText(`client ${client.id}`),
+    onLease: (given: typeof decline) => (decline = given),
+  };
+  const identity = "requestId" in request ? identityOf(request, relay) : { [RELAY]: { ...relay, tokenName: "" } };
+  const lease = await locks.lease(namesOf(request), { ...request.options, ...identity });
+  const waitedMs = client.process.clock.nowMs() - calledMs;
+  checkIsUsable(turn, lease, request.options.ttlMs, waitedMs, Math.max(...roundTripsMs.slice(earlierCount)));
+  return { lease, decline: decline! };
+}
+
+/** Checks I12. Only the slowest round trip of the call may be missing from the lease, however long the call has waited. */
+function checkIsUsable(
+  { world, client }: LockTurn,
+  lease: Lease,
+  ttlMs: number,
+  waitedMs: number,
+  slowestMs: number,
+): void {
+  const leftMs = lease.validMs - waitedMs;
+  if (leftMs < USABLE_SHARE_MIN * ttlMs - CLOCK_LAG_MS_MAX - slowestMs) {
+    const times = `after a wait of ${waitedMs.toFixed(0)} ms with round trips of up to ${slowestMs.toFixed(0)} ms`;
+    world.report("I12", `client ${client.id} has ${leftMs.toFixed(0)} ms left of a lease for ${ttlMs} ms, ${times}`);
+  }
+  if (waitedMs > LONG_WAIT_TTLS * ttlMs && leftMs > ttlMs / 2) world.coverage.hit("lease usable after a long wait");
+}
+
+export async function withdraw({ client, locks }: LockTurn, request: RepeatableRequest): Promise<void> {
+  // Older nodes have no such command.
+  if (request.record === null) return;
+  request.record.noteWithdrawal(callerOf(client, request));
+  await locks.withdraw(namesOf(request), identityOf(request));
+  request.record.hasEnded = true;
+}
+
+function identityOf({ requestId, tokenName, owner }: RepeatableRequest, relay: Omit<Relay, "tokenName"> = {}) {
+  return { requestId, ...(owner !== undefined && { value: encodeText(owner) }), [RELAY]: { ...relay, tokenName } };
+}
+
+function callerOf(client: LockTurn["client"], { tokenName, owner = "nobody" }: RepeatableRequest): string {
+  return `${owner} with the token "${client.tokenName || tokenName}"`;
+}
+
+function namesOf({ wants }: LeaseRequest): readonly string[] {
+  return wants.map(({ lock }) => lock);
+}
+
+function encodeText(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
+
+/** Gets a lease, and relies on it. */
+export async function take(turn: LockTurn, request: LeaseRequest | RepeatableRequest): Promise<LeaseBelief> {
+  const { world, client, leases } = turn;
   const calledMs = world.time.trueMs;
-  const lease = await locks.lease(
-    wants.map(({ lock }) => lock),
-    options,
-  );
+  const hadEnded = "record" in request && request.record?.hasEnded === true;
+  const { lease } = await sendCopy(turn, request);
   let belief = leases.beliefs.get(lease.id);
   if (belief === undefined) {
     leases.beliefs.set(lease.id, (belief = new LeaseBelief(lease, world.time)));
-    world.lockHolders.granted(wants, { id: client.id, process: ANY_PROCESS }, belief);
+    world.lockHolders.granted(request.wants, { id: client.id, process: ANY_PROCESS }, belief);
   } else world.coverage.hit("request for a lease repeated");
+  if ("record" in request) request.record?.noteLease(belief, callerOf(client, request), hadEnded);
   rely(turn, belief, lease, calledMs);
   return belief;
 }
 
 /** Acts under the lease and extends it a few times. Then releases it, or lets it expire. */
-async function work(turn: LockTurn, belief: LeaseBelief): Promise<void> {
+export async function work(turn: LockTurn, belief: LeaseBelief): Promise<void> {
   const { world, client, randomBits } = turn;
   for (let step = randomBits(80) % (STEPS_MAX + 1); step > 0; step--) {
     await client.sleep(randomBits(80 + step) % PAUSE_MS_MAX);
@@ -91,7 +180,7 @@ async function extend(turn: LockTurn, belief: LeaseBelief, decision: number): Pr
   rely(turn, belief, await turn.locks.extend(belief.id, ttlMs === undefined ? {} : { ttlMs }), calledMs);
 }
 
-async function release({ world, client, locks }: LockTurn, belief: LeaseBelief): Promise<void> {
+export async function release({ world, client, locks }: LockTurn, belief: LeaseBelief): Promise<void> {
   if (!belief.isReleased) world.lockHolders.releasedOrLost(client, belief, belief.remainingMs() === 0);
   belief.isReleased = true;
   await locks.release(belief.id);

@@ -4,7 +4,8 @@ import type { LockOperation } from "../facts/operations.ts";
 import { compare, KvError, kv, operation } from "@quorate/kv";
 import { type AcquireOptions, election, type HeldLock, lock as lockClientOf, type Want } from "@quorate/lock";
 import type { ReadLevel, ReadOptions } from "@quorate/machine";
-import { leaseAndWork, repeatRequest, useRecentId } from "./lease-operations.ts";
+import { delayFirstCopy, repeatRequest } from "./lease-copies.ts";
+import { leaseAndWork, useRecentId } from "./lease-operations.ts";
 import { passOn } from "./pass-on.ts";
 import { workUnderLock } from "./work-under-lock.ts";
 
@@ -132,10 +133,10 @@ async function holdWithLimit(turn: LockTurn): Promise<void> {
   await held.release();
 }
 
-function takeLease(turn: LockTurn): Promise<void> {
+function takeLease(turn: LockTurn, take: typeof leaseAndWork): Promise<void> {
   const kind = LEASED_AS[turn.randomBits(33) % LEASED_AS.length]!;
   const { wants, options } = drawLockRequest({ ...turn, kind });
-  return leaseAndWork(turn, wants, options);
+  return take(turn, wants, options);
 }
 
 /**
@@ -292,7 +293,8 @@ export const LOCK_IMPLEMENTATIONS: Readonly<Record<LockOperation, (turn: LockTur
   abandon,
   "pass-on": passOn,
   "hold-max": holdWithLimit,
-  lease: takeLease,
+  lease: (turn) => takeLease(turn, leaseAndWork),
   "repeat-lease": repeatRequest,
   "use-lease-id": useRecentId,
+  "late-copy": (turn) => takeLease(turn, delayFirstCopy),
 };

@@ -1,9 +1,9 @@
 import { QuorateError } from "@quorate/base";
-import { lock } from "@quorate/lock";
 import { keyedBits, keyedFraction, Purpose } from "../../world/facts/keyed-random.ts";
 import type { LockOperation } from "../facts/operations.ts";
 import { createSecretSource } from "../../world/seeded-secrets.ts";
 import { FencedResource } from "./fenced-resource.ts";
+import { createLeaseClient } from "./lease-client.ts";
 import type { SharedLeases } from "./lock-turn.ts";
 import { LOCK_IMPLEMENTATIONS } from "./lock-operations.ts";
 import type { Program } from "./program.ts";
@@ -14,9 +14,10 @@ import type { Program } from "./program.ts";
  */
 export function createLockPrograms(): (lockOperations: readonly LockOperation[]) => Program {
   const resources = new Map<string, FencedResource>();
-  const leases: SharedLeases = { beliefs: new Map(), requests: [] };
+  const leases: SharedLeases = { beliefs: new Map(), requests: [], oldSecrets: new Set() };
   return (lockOperations) => async (world, client, number) => {
-    const locks = lock(client.caller, client.process.clock, { drawSecret: createSecretSource(world.seed, client.id) });
+    const drawSecret = createSecretSource(world.seed, client.id);
+    const leaseClient = createLeaseClient(client, client.caller, leases.oldSecrets, drawSecret);
     const resourceOf = (name: string): FencedResource => {
       return resources.getOrInsertComputed(name, () => new FencedResource(name, world));
     };
@@ -25,7 +26,7 @@ export function createLockPrograms(): (lockOperations: readonly LockOperation[])
       const randomBits = (what: number): number => keyedBits(world.seed, Purpose.program, number, count, what);
       const kind = lockOperations[randomBits(10) % lockOperations.length]!;
       try {
-        await LOCK_IMPLEMENTATIONS[kind]({ world, client, locks, leases, kind, resourceOf, randomBits });
+        await LOCK_IMPLEMENTATIONS[kind]({ world, client, ...leaseClient, leases, kind, resourceOf, randomBits });
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         world.failed(client, error, `${kind} by client ${number}`);

@@ -20,7 +20,7 @@ export const SESSION_LOCK_OPERATIONS = [
 ] as const;
 
 /** The operations on locks with a deadline. */
-export const DEADLINE_OPERATIONS = ["hold-max", "lease", "repeat-lease", "use-lease-id"] as const;
+export const DEADLINE_OPERATIONS = ["hold-max", "lease", "repeat-lease", "use-lease-id", "late-copy"] as const;
 
 /** The operations that lock clients perform. `clients/lock-operations.ts` implements them. */
 export const LOCK_OPERATIONS: readonly LockOperation[] = [...SESSION_LOCK_OPERATIONS, ...DEADLINE_OPERATIONS];

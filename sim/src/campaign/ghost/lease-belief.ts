@@ -15,7 +15,7 @@ export class LeaseBelief {
   readonly revoked: boolean = false;
   /** The end of the longest promise so far, even if the lease has been released. */
   untilMs = 0;
-  /** Must be set before anybody sends a release with its id. */
+  /** Must be set before anybody sends a release with its id, or its caller a withdrawal. */
   isReleased = false;
   readonly #time: TrueTime;
 

@@ -1,19 +1,13 @@
 import { commandsOf } from "../../world/state/value.ts";
-import {
-  type DescribedClaim,
-  type DescribedLock,
-  type HeldLock,
-  LEASE_REQUEST_NUMBER,
-  LOCK_MACHINE,
-  lockMachine,
-} from "@quorate/lock";
+import { type DescribedClaim, type DescribedLock, type HeldLock, LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { type Composite, machineNameOf, type Reply, SESSION_MACHINE } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { LockHistory } from "../ghost/lock-past.ts";
-import type { GhostSessions } from "../ghost/sessions.ts";
+import { BEFORE_COMMANDS, type GhostSessions } from "../ghost/sessions.ts";
 import type { SettledRequest } from "../ghost/step-outcomes.ts";
 import { Checker } from "./checker.ts";
 import { ElectionChecker } from "./election.ts";
+import { type ClaimName, LeaseRequestChecker, nameOf } from "./lease-requests.ts";
 import { DeadlineChecker, type Grant } from "./lock-deadlines.ts";
 
 const { command: commandCodec, query: queryCodec, answer: answerCodec, result: resultCodec } = lockMachine.codecs;
@@ -21,7 +15,7 @@ const LOCKS_MAX = 100;
 const LIST_QUERY = queryCodec.encode({ kind: "list", prefix: "", after: "", limit: LOCKS_MAX });
 
 /**
- * Checks the locks in the log after each step (I1 to I5, I7, I8): who holds each lock, who waits, and in
+ * Checks the locks in the log after each step (I1 to I5, I7 to I11): who holds each lock, who waits, and in
  * which order. It also checks the answers to clients' queries (J7). `LockHolders` checks the locks
  * that clients believe they hold.
  */
@@ -45,8 +39,7 @@ export class LockChecker extends Checker {
   readonly #highestTokens = new Map<string, { any: number; exclusive: number }>();
   /** By lock request, for those that the log has queued: the fencing token, or 0 before the grant. */
   readonly #laterGrants = new Map<string, number>();
-  /** By owner, for the lock requests that are or will be leases. */
-  readonly #secrets = new Map<string, string>();
+  readonly #leaseRequests = new LeaseRequestChecker(this.report, this.coverage);
   /** Called with each grant that the log has ended. */
   onGrantEnded: (lock: string, token: number) => void = () => undefined;
 
@@ -67,6 +60,7 @@ export class LockChecker extends Checker {
     if (answer.kind !== "list") return;
     const { locks } = answer;
     this.#history.addStep(composite.revision, locks);
+    this.#leaseRequests.checkStep(locks, (name) => hasLockRequest(composite, name));
     const grants = new Map<string, Grant>();
     for (const lock of locks) {
       const where = `after slot ${entry.slot}, at node ${node}, ${lock.name}`;
@@ -90,14 +84,14 @@ export class LockChecker extends Checker {
 
   /** Returns a name that a lock request keeps when it passes to another session, or becomes a lease. */
   readonly #identify = (lockRequest: DescribedClaim): string => {
-    const secret = this.#secrets.get(nameOf(lockRequest));
-    return secret === undefined
-      ? nameOf(lockRequest)
-      : `the lock request of log time ${lockRequest.queuedAtMs} with the secret ${secret}`;
+    const sequence = this.#leaseRequests.findSequence(lockRequest);
+    return sequence === undefined ? nameOf(lockRequest) : `the lock request of revision ${sequence}`;
   };
 
   #recordStep(entry: Entry, step: readonly SettledRequest[], logTimeMs: number): void {
+    this.#leaseRequests.beginStep(entry.slot, logTimeMs, this.#sessions.endedBy(BEFORE_COMMANDS));
     for (const [index, { machine, request, command }] of commandsOf(entry.bytes).entries()) {
+      this.#leaseRequests.endSessions(this.#sessions.endedBy(index));
       const { settlement, isNew } = step[index]!;
       if (machineNameOf(machine) !== LOCK_MACHINE || !isNew || settlement.error !== "") continue;
       const { bytes, revision } = settlement;
@@ -105,15 +99,7 @@ export class LockChecker extends Checker {
       const [sent, result] = [commandCodec.decode(command), resultCodec.decode(bytes)];
       this.#history.addCommand(sent, request.session, bytes, revision, logTimeMs);
       this.deadlines.noteResult(result, this.ghost.trueMs);
-      if (sent.kind === "acquire" || sent.kind === "collect") {
-        const owner = nameOf({ session: request.session, claim: sent.claim });
-        if (sent.kind === "acquire" && sent.deadline?.secret) this.#secrets.set(owner, sent.deadline.secret);
-        if (result.kind === "lease")
-          this.#secrets.set(
-            nameOf({ session: result.sequence, claim: LEASE_REQUEST_NUMBER }),
-            this.#secrets.get(owner)!,
-          );
-      }
+      this.#leaseRequests.addCommand(request.session, sent, result, revision);
       if (result.kind === "claim" && result.status.state === "queued")
         this.#laterGrants.set(nameOf({ session: result.session, claim: result.status.claim }), 0);
     }
@@ -244,8 +230,10 @@ function isCompatibleWithHolders(
   return mode === "shared" || occupants.reduce((sum, each) => sum + each.permits, permits) <= permitsMax;
 }
 
-function nameOf({ session, claim }: { readonly session: number; readonly claim: number }): string {
-  return claim === LEASE_REQUEST_NUMBER ? `lease ${session}` : `lock request ${claim} of session ${session}`;
+function hasLockRequest(composite: Composite, { session, claim }: ClaimName): boolean {
+  const query = queryCodec.encode({ kind: "claim", session, claim });
+  const answer = answerCodec.decode(composite.query(LOCK_MACHINE, query));
+  return answer.kind === "claim" && answer.status.state !== "none";
 }
 
 /**

@@ -122,6 +122,11 @@ export class SimulatedClient {
     return this.#createClient(GUEST_INDEX_FROM + this.#guestCount++, this.#world.config.sessionTtlMs);
   }
 
+  /** Empty in a run without tokens. */
+  get tokenName(): Token | "" {
+    return usesTokens(this.#world.config) ? this.#token : "";
+  }
+
   /** The addresses of the nodes to which this client can connect. */
   get endpoints(): readonly string[] {
     return this.#world.nodes.filter(({ id }) => this.reaches(id)).map(({ endpoint }) => endpoint);
@@ -222,7 +227,7 @@ export class SimulatedClient {
   #createDialler(): Dial {
     const world = this.#world;
     const openSocket = createClientOpener(world.world, this);
-    const credential = usesTokens(world.config) ? this.#token : "";
+    const credential = this.tokenName;
     const dial = dialOver({ clock: this.process.clock, cluster: CLUSTER, credential, openSocket });
     const observed = observedDial(
       credential === "" ? dial : createProvingDial(dial),

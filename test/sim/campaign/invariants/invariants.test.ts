@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { INVARIANTS } from "@quorate/sim";
 import { CASES } from "./cases.ts";
 import { GROUP_CASES } from "./group-cases.ts";
+import { LEASE_CASES } from "./lease-cases.ts";
 import { Scene } from "./scene.ts";
 
 /**
@@ -15,6 +16,7 @@ const ELSEWHERE = [
   "D9",
   "G10",
   "G7",
+  "I12",
   "J1",
   "J9",
   "K10",
@@ -41,7 +43,7 @@ const ELSEWHERE = [
   "X3",
 ];
 
-const ALL_CASES = [...CASES, ...GROUP_CASES];
+const ALL_CASES = [...CASES, ...GROUP_CASES, ...LEASE_CASES];
 
 for (const { id, before, broken, witness, machines, others = [] } of ALL_CASES) {
   test(`${id} is found when it is broken, and not before: ${INVARIANTS[id]}`, () => {

@@ -91,6 +91,7 @@ import { embeddedBugs } from "./410-embedded.ts";
 import { patientLockRequestBugs } from "./470-patient-lock-requests.ts";
 import { groupedCallBugs } from "./490-grouped-calls.ts";
 import { leaseBugs } from "./500-leases.ts";
+import { requestCopyBugs } from "./510-request-copies.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { healthBugs } from "./320-health.ts";
 import { siteBugs } from "./140-sites.ts";
@@ -194,4 +195,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...patientLockRequestBugs,
   ...groupedCallBugs,
   ...leaseBugs,
+  ...requestCopyBugs,
 ];
