@@ -6,8 +6,9 @@ package quorate
 //  1. The first copy goes to the node that has answered last.
 //  2. If a copy fails, the next node gets one at once. Each node has its own backoff.
 //  3. If a copy is slow, another node gets one too. The slow copy stays open, since it may still be the first to succeed.
-//  4. A call that waits keeps copies open at two nodes, and starts a new one halfway through the life of the newest.
-//     So one copy always holds the place in the queue, even if a node dies or a proxy cuts long requests.
+//  4. A call that waits sends three copies within the life of one, each to another node than the last. If one of them
+//     goes to a frozen node, the other two still overlap. So the request never loses its place in the queue, even if a
+//     proxy cuts long requests.
 //  5. The first success or final refusal ends the call, and closes the other copies.
 //
 // clients/python/quorate/_call.py does the same. Change both together.
@@ -29,7 +30,8 @@ const (
 	// copyWait is the longest wait of one copy. Most proxies allow 30 s or more.
 	copyWait = 20 * time.Second
 	// firstCopyLife is how long a call expects a waiting copy to live, until it has seen one end.
-	firstCopyLife = 4 * time.Second
+	firstCopyLife = 6 * time.Second
+	copiesPerLife = 3
 	// timerSlack is how much earlier than the caller's deadline a node's timer may end the wait.
 	timerSlack = 10 * time.Millisecond
 
@@ -121,7 +123,7 @@ func (c *call) run(parent context.Context) (*reply, *Error) {
 	}
 }
 
-// nextCopy returns the node that is due first. Among equals, it prefers the one with the fewest open copies.
+// nextCopy returns the node that is due first. Among equals, it prefers the one with the lowest rank.
 func (c *call) nextCopy(now time.Time) (best int, bestAt time.Time) {
 	preferred := int(c.client.preferred.Load())
 	for step := range c.nodes {
@@ -130,11 +132,19 @@ func (c *call) nextCopy(now time.Time) (best int, bestAt time.Time) {
 		if len(c.open) > 0 {
 			dueAt = later(dueAt, c.open[len(c.open)-1].sentAt.Add(c.gap(node, now)))
 		}
-		if step == 0 || dueAt.Before(bestAt) || (dueAt.Equal(bestAt) && c.openAt(node) < c.openAt(best)) {
+		if step == 0 || dueAt.Before(bestAt) || (dueAt.Equal(bestAt) && c.rank(node) < c.rank(best)) {
 			best, bestAt = node, dueAt
 		}
 	}
 	return best, bestAt
+}
+
+// rank puts the node of the newest copy last, and orders the others by their open copies.
+func (c *call) rank(node int) int {
+	if count := len(c.open); count > 0 && c.open[count-1].node == node {
+		return count
+	}
+	return c.openAt(node)
 }
 
 // gap returns how long after the newest open copy the node may get one.
@@ -147,9 +157,9 @@ func (c *call) gap(node int, now time.Time) time.Duration {
 	case count == 1 || areAllAtAnotherNode:
 		return hedgeTime
 	case count == 2:
-		return c.copyLife / 2
+		return c.copyLife / copiesPerLife
 	default:
-		return copyWait / 2
+		return copyWait / copiesPerLife
 	}
 }
 

@@ -1,12 +1,14 @@
 /** Each scene runs for the Go client and the Python client at once, and all share one cluster. */
 import assert from "node:assert/strict";
-import { hostname } from "node:os";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { hostname, tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, freePorts, type Quorate, startTestCluster, type TestCluster } from "quorate";
 import { formatOwnerUri } from "@quorate/net/node";
 import { makeAuthority } from "../../packages/cli/src/security/make-certificates.ts";
-import { releaseTest, sampleRows } from "../abridged.ts";
+import { IS_ABRIDGED, releaseTest } from "../abridged.ts";
 import { limitMs } from "../real-time.ts";
 import { until } from "../server/embedded-cluster.ts";
 import { CLUSTER, startSecured } from "../server/security/cluster.ts";
@@ -47,6 +49,8 @@ function scene(name: string, body: (language: Language, lock: string) => Promise
   test(name, () => forBoth((language) => body(language, `${language}/ä &/${name}`)));
 }
 
+const releaseScene: typeof scene = (name, body) => (IS_ABRIDGED ? undefined : scene(name, body));
+
 function untilWaiting(lock: string, count: number): Promise<void> {
   return until(`${count} wait for ${lock}`, async () => (await q.lock.describe(lock)).waiterCount === count);
 }
@@ -85,6 +89,7 @@ describe("the clients for Go and Python", { skip: skipWithout("go", "python3") }
   before(async () => {
     [cluster, drivers] = await Promise.all([startTestCluster({ groups: 1 }), buildDrivers()]);
     q = connect(cluster.endpoints);
+    await q.kv.put("ready", "", { timeoutMs: limitMs(30_000) });
   });
   after(async () => {
     await q.close();
@@ -120,16 +125,19 @@ describe("the clients for Go and Python", { skip: skipWithout("go", "python3") }
     assert.equal(summarize(await user.finish()), "ok");
   });
 
-  scene("bad input fails at once, and says what is wrong", async (language, lock) => {
+  releaseScene("bad input fails at once, and says what is wrong", async (language, lock) => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-tls-"));
+    writeFileSync(join(folder.path, "ca.crt"), (await makeAuthority("any")).cert);
     const cases: { task: Partial<Task>; message: RegExp }[] = [
       { task: { ttlMs: 5 }, message: /ttlMs/u },
       { task: { timeoutMs: -1 }, message: /timeout must/iu },
       { task: { endpoints: [] }, message: /is empty/u },
       { task: { endpoints: ["http://ann:secret@127.0.0.1:1"] }, message: /Endpoint 1 must be host:port/u },
+      { task: { tls: folder.path }, message: /Endpoint 1 is not encrypted/u },
       { task: { token: "secret\nsecret" }, message: /token is blank or malformed/u },
       { task: { endpoints: ["127.0.0.1:1"], tls: "no-such-folder" }, message: /no-such-folder.*ca\.crt/u },
     ];
-    for (const { task, message } of sampleRows(cases, 3)) {
+    for (const { task, message } of cases) {
       const outcome = await attempt(language, lock, task);
       assert.equal(summarize(outcome), "failed BAD_OPTION");
       assert.match(outcome.message, message);
@@ -147,7 +155,7 @@ describe("the clients for Go and Python", { skip: skipWithout("go", "python3") }
     assert.equal(summarize(await holder.finish()), "lost LOCK_LOST lock-revoked");
   });
 
-  scene("a lease that has ended between two renewals is reported by the release", async (language, lock) => {
+  releaseScene("a lease that has ended between two renewals is reported by the release", async (language, lock) => {
     await using proxy = await startProxy(cluster.endpoints[0]!, ({ operation, forward }) =>
       operation === "release" ? { status: 200, body: '{"released": false}' } : forward(),
     );
@@ -260,7 +268,7 @@ describe("the clients for Go and Python", { skip: skipWithout("go", "python3") }
     await assertFree(lock);
   });
 
-  scene("an unreachable cluster is named with the error of its connection", async (language, lock) => {
+  releaseScene("an unreachable cluster is named with the error of its connection", async (language, lock) => {
     const endpoint = `127.0.0.1:${(await freePorts(1))[0]}`;
     const outcome = await attempt(language, lock, { endpoints: [endpoint], timeoutMs: 1 });
     assert.deepEqual([summarize(outcome), outcome.causeCode], ["failed DEADLINE lock-unanswered", "NO_REPLICA"]);
@@ -289,7 +297,7 @@ describe("the clients for Go and Python", { skip: skipWithout("go", "python3") }
     assert.deepEqual(await observer.next("holder"), { owner: "ann", token });
     const requests = proxy.count("describe");
     await untilHeldFor(lock, token, 1.5 * SHORT_TTL_MS);
-    assert.ok(proxy.count("describe") - requests <= 4, "only the overlapping copies of one wait");
+    assert.ok(proxy.count("describe") - requests <= 5, "only the overlapping copies of one wait");
     assert.equal(summarize(await holder.finish()), "ok");
     assert.deepEqual(await observer.next("holder"), { owner: "", token: 0 });
   });
@@ -335,8 +343,6 @@ describe("the clients for Go and Python", { skip: skipWithout("go", "python3") }
       const outcome = await attempt(language, lock, { endpoints: withDeadNode, tls: distrusting });
       assert.equal(summarize(outcome), "failed NO_REPLICA");
       assert.match(outcome.message, /unknown authority|certificate verify failed/u);
-      const unencrypted = await attempt(language, lock, { tls: certified });
-      assert.match(unencrypted.message, /Endpoint 1 is not encrypted/u);
     });
   });
 
@@ -374,32 +380,43 @@ describe("the clients for Go and Python", { skip: skipWithout("go", "python3") }
     }
   });
 
-  releaseTest("a wait of a minute keeps its place while a node is killed", async () => {
+  releaseTest("a wait of a minute keeps its place while its first node freezes, and then dies", async () => {
     const { leader, endpoints } = await findLeader();
-    const held = await q.lock.lease(["go/long", "python/long"], { ttlMs: LONG_TTL_MS });
     await using stack = new AsyncDisposableStack();
-    const waiters = [];
-    for (const language of LANGUAGES) {
-      const lock = `${language}/long`;
-      waiters.push(stack.use(start(language, lock, { endpoints, ttlMs: SHORT_TTL_MS })));
-      await untilWaiting(lock, 1);
-      q.lock.acquire(lock, { timeoutMs: 0 }).catch((error) => assert.equal(error.code, "CLOSED"));
-      await untilWaiting(lock, 2);
+    const lockOf = (language: Language): string => `${language}/long`;
+    const held = await q.lock.lease(LANGUAGES.map(lockOf), { ttlMs: LONG_TTL_MS });
+    const waiters = LANGUAGES.map((each) => stack.use(start(each, lockOf(each), { endpoints, ttlMs: SHORT_TTL_MS })));
+    for (const language of LANGUAGES) await untilWaiting(lockOf(language), 1);
+    const findPlaces = (): Promise<(number | undefined)[]> =>
+      Promise.all(LANGUAGES.map(async (each) => (await q.lock.describe(lockOf(each))).waiters[0]?.queuedAtMs));
+    const places = await findPlaces();
+    const untilWaitedFor = async (ms: number): Promise<void> =>
+      untilHeldFor(
+        "go/long",
+        held.token,
+        places[0]! - (await q.lock.describe("go/long")).occupants[0]!.grantedAtMs + ms,
+      );
+    // By then the node has a second copy, and the first copies at the others are about to end.
+    await untilWaitedFor(13_000);
+    process.kill(cluster.pid(leader), "SIGSTOP");
+    try {
+      for (const ms of [28_000, 43_000]) await untilWaitedFor(ms);
+    } finally {
+      await cluster.kill(leader);
     }
-    await untilHeldFor("go/long", held.token, 15_000);
-    await cluster.kill(leader);
-    for (const heldMs of [30_000, 45_000, 60_000]) await untilHeldFor("go/long", held.token, heldMs);
+    await untilWaitedFor(60_000);
+    await cluster.start(leader);
+    assert.deepEqual(await findPlaces(), places);
     await q.lock.release(held.id);
     for (const waiter of waiters) {
       await waiter.next("held");
       assert.equal(summarize(await waiter.finish()), "ok");
     }
-    await cluster.start(leader);
   });
 
   test("installed as its README says, each client holds a lock for ten TTLs while the leader is killed", async () => {
     const { leader, endpoints } = await findLeader();
-    await using examples = await installedExamples(endpoints, limitMs(1_000));
+    await using examples = await installedExamples(endpoints, limitMs(1_500));
     const ended = Promise.all(LANGUAGES.map((language) => examples.run(language)));
     const tokens: number[] = [];
     for (const language of LANGUAGES) {

@@ -5,8 +5,9 @@ Every request may be repeated, so a call sends copies of it side by side, each i
 1. The first copy goes to the node that has answered last.
 2. If a copy fails, the next node gets one at once. Each node has its own backoff.
 3. If a copy is slow, another node gets one too. The slow copy stays open, since it may still be the first to succeed.
-4. A call that waits keeps copies open at two nodes, and starts a new one halfway through the life of the newest.
-   So one copy always holds the place in the queue, even if a node dies or a proxy cuts long requests.
+4. A call that waits sends three copies within the life of one, each to another node than the last. If one of them
+   goes to a frozen node, the other two still overlap. So the request never loses its place in the queue, even if a
+   proxy cuts long requests.
 5. The first success or final refusal ends the call, and closes the other copies.
 
 clients/go/call.go does the same. Change both together.
@@ -34,7 +35,8 @@ ANSWER_TIME = 6.0
 # The longest wait of one copy. Most proxies allow 30 s or more.
 COPY_WAIT = 20.0
 # How long a call expects a waiting copy to live, until it has seen one end.
-FIRST_COPY_LIFE = 4.0
+FIRST_COPY_LIFE = 6.0
+COPIES_PER_LIFE = 3
 # How much earlier than the caller's deadline a node's timer may end the wait.
 TIMER_SLACK = 0.01
 # How long a caller waits for a release or a withdrawal. It then goes on in the background.
@@ -129,7 +131,7 @@ class Call:
         return f" ({'; '.join(parts)})" if parts else ""
 
     def _next_copy(self, now: float) -> tuple[int, float]:
-        """Returns the node that is due first. Among equals, it prefers the one with the fewest open copies."""
+        """Returns the node that is due first. Among equals, it prefers the one with the lowest rank."""
 
         def due_at(node: int) -> float:
             after_newest = self._open[-1].sent_at + self._gap(node, now) if self._open else now
@@ -137,8 +139,12 @@ class Call:
 
         preferred, count = self._cluster.preferred, len(self._nodes)
         order = [(preferred + step) % count for step in range(count)]
-        best = min(order, key=lambda node: (due_at(node), self._open_at(node)))
+        best = min(order, key=lambda node: (due_at(node), self._rank(node)))
         return best, due_at(best)
+
+    def _rank(self, node: int) -> int:
+        """Puts the node of the newest copy last, and orders the others by their open copies."""
+        return len(self._open) if self._open and self._open[-1].node == node else self._open_at(node)
 
     def _gap(self, node: int, now: float) -> float:
         """Returns how long after the newest open copy the node may get one."""
@@ -148,7 +154,7 @@ class Call:
             return HEDGE_TIME * count
         if count == 1 or are_all_at_another_node:
             return HEDGE_TIME
-        return self._copy_life / 2 if count == 2 else COPY_WAIT / 2
+        return (self._copy_life if count == 2 else COPY_WAIT) / COPIES_PER_LIFE
 
     def _open_at(self, node: int) -> int:
         return sum(copy.node == node for copy in self._open)
