@@ -210,6 +210,31 @@ test("the number of a lock request cannot be reused for other locks, another mod
     assert.deepEqual(log.acquire(1, 1, wants), { kind: "refused", reason: "claim-in-use" });
 });
 
+const copyOf = (claim: number, digit: string) =>
+  ({
+    kind: "acquire",
+    claim,
+    wants: [want(digit)],
+    wait: true,
+    delayMs: 0,
+    sessionTtlMs: 1_000,
+    value: new Uint8Array(0),
+    deadline: { ttlMs: 1_000, secret: digit.repeat(32) },
+    requester: { tokenName: "", hasOwner: false },
+  }) as const;
+
+test("the number of a recipient stays in use until it cancels, also in a restored machine", () => {
+  const log = new LogOfOne();
+  const lease = log.apply(1, copyOf(1, "a"));
+  log.machine = log.restored();
+  assert.deepEqual(log.apply(1, copyOf(1, "a")), lease);
+  assert.deepEqual(log.apply(1, copyOf(1, "b")), { kind: "refused", reason: "claim-in-use" });
+  assert.deepEqual(log.acquire(1, 1, [want("a")]), { kind: "refused", reason: "claim-in-use" });
+  assert.deepEqual(log.apply(1, { kind: "cancel", claim: 1 }), { kind: "cancelled", was: "held" });
+  assert.equal(log.validate("a", lease.token), false);
+  assert.equal(log.apply(1, copyOf(1, "b")).state, "held");
+});
+
 test("a forced release takes 100 holders at a time", () => {
   const log = new LogOfOne();
   for (let requestNumber = 1; requestNumber <= 101; requestNumber++)

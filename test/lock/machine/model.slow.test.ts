@@ -1,9 +1,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type DescribedClaim, LEASE_REQUEST_NUMBER, lockMachine, type LockShape, type Want } from "@quorate/lock";
+import { isDeepStrictEqual } from "node:util";
+import {
+  type DescribedClaim,
+  LEASE_REQUEST_NUMBER,
+  lockMachine,
+  type LockShape,
+  type Requester,
+  type Want,
+} from "@quorate/lock";
 import * as fc from "fast-check";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
 import { assertCoverage } from "../../seeded-random.ts";
+
+const COPIES_MAX = 16;
+const HOUR_MS = 3_600_000;
+const ENDED = { kind: "lease", state: "ended", sequence: 0, token: 0, remainingMs: 0 };
+
+/** One `acquire`. */
+interface PlainCopy {
+  readonly session: number;
+  readonly id: number;
+  isRecipient: boolean;
+}
 
 /**
  * A lock request in the reference model. The model keeps one list of requests in log order, and searches it
@@ -11,8 +30,13 @@ import { assertCoverage } from "../../seeded-random.ts";
  */
 interface PlainRequest {
   readonly sequence: number;
-  session: number;
-  id: number;
+  /** Oldest first. Without a requester, a lock request has one copy, and a lease has none. */
+  copies: PlainCopy[];
+  requester: Requester | undefined;
+  readonly value: Uint8Array;
+  wasCollected: boolean;
+  /** Somebody who is not among `copies` may have the lease, so nobody can give it back. */
+  hasUnknownHolder: boolean;
   readonly wants: readonly Want[];
   readonly delayMs: number;
   readonly sessionTtlMs: number;
@@ -24,7 +48,18 @@ interface PlainRequest {
   endsAtMs: number;
 }
 
-const isLease = ({ id, state }: PlainRequest): boolean => id === LEASE_REQUEST_NUMBER && state !== "lost";
+const isLease = ({ wasCollected, state }: PlainRequest): boolean => wasCollected && state !== "lost";
+
+/** Returns the session and the number that queries show. */
+function ownerOf({ wasCollected, sequence, copies }: PlainRequest): [session: number, id: number] {
+  return wasCollected ? [sequence, LEASE_REQUEST_NUMBER] : [copies[0]!.session, copies[0]!.id];
+}
+
+/** Rule 13. A lock request without a requester has only its value to compare. */
+function belongsTo(lockRequest: PlainRequest, requester: Requester, value: Uint8Array): boolean {
+  if (lockRequest.requester !== undefined && !isDeepStrictEqual(lockRequest.requester, requester)) return false;
+  return !requester.hasOwner || isDeepStrictEqual(lockRequest.value, value);
+}
 
 function compatible(want: Want, others: readonly Want[]): boolean {
   if (want.mode === "exclusive") return others.length === 0;
@@ -40,6 +75,8 @@ class PlainLocks {
 
   /** All lock requests that were ever made. */
   readonly history: PlainRequest[] = [];
+  /** By secret: when the request has ended, and how. */
+  readonly tombstones = new Map<string | undefined, { readonly atMs: number; readonly cause: string }>();
 
   private wantsAt(lock: string, lockRequests: readonly PlainRequest[]): readonly Want[] {
     return lockRequests.flatMap((lockRequest) => lockRequest.wants.filter((want) => want.lock === lock));
@@ -67,7 +104,7 @@ class PlainLocks {
       if (lockRequest.state !== "queued" || !this.canHave(lockRequest, this.lockRequests.slice(0, index))) return;
       lockRequest.state = "held";
       lockRequest.token = revision;
-      if (lockRequest.deadline?.secret === "") this.collect(lockRequest, logTimeMs);
+      if (lockRequest.deadline?.secret === "") this.extend(lockRequest, logTimeMs);
       for (const { lock } of lockRequest.wants)
         this.grants.push({ lock, token: revision, sequence: lockRequest.sequence });
     });
@@ -81,21 +118,59 @@ class PlainLocks {
     return this.lockRequests.find(({ deadline, state }) => secret && deadline?.secret === secret && state !== "lost");
   }
 
+  listCopies(): { lockRequest: PlainRequest; copy: PlainCopy }[] {
+    const living = this.lockRequests.filter(({ state }) => state !== "lost");
+    return living.flatMap((lockRequest) => lockRequest.copies.map((copy) => ({ lockRequest, copy })));
+  }
+
+  findCopy(session: number, id: number): { lockRequest?: PlainRequest; copy?: PlainCopy } {
+    return this.listCopies().find(({ copy }) => copy.session === session && copy.id === id) ?? {};
+  }
+
   /** Starts or postpones the deadline of a held lock request. */
-  collect(lockRequest: PlainRequest, logTimeMs: number, ttlMs = lockRequest.deadline?.ttlMs): void {
+  extend(lockRequest: PlainRequest, logTimeMs: number, ttlMs = lockRequest.deadline?.ttlMs): void {
     if (lockRequest.state !== "held" || ttlMs === undefined) return;
     lockRequest.endsAtMs = Math.max(lockRequest.endsAtMs, logTimeMs + ttlMs);
     lockRequest.longestMs = Math.max(lockRequest.longestMs, ttlMs);
-    if (lockRequest.deadline!.secret !== "")
-      [lockRequest.session, lockRequest.id] = [lockRequest.sequence, LEASE_REQUEST_NUMBER];
+  }
+
+  collect(lockRequest: PlainRequest, copy: PlainCopy, logTimeMs: number): void {
+    this.extend(lockRequest, logTimeMs);
+    if (lockRequest.state !== "held" || !lockRequest.deadline?.secret) return;
+    lockRequest.wasCollected = true;
+    copy.isRecipient = true;
+    if (lockRequest.requester === undefined) [lockRequest.copies, lockRequest.hasUnknownHolder] = [[], true];
+  }
+
+  /** Removes these copies and returns true, unless nothing else keeps their lock request (rule 12). */
+  outlives(lockRequest: PlainRequest, isLeaving: (copy: PlainCopy) => boolean): boolean {
+    if (lockRequest.copies.every(isLeaving) && !lockRequest.hasUnknownHolder) return false;
+    lockRequest.copies = lockRequest.copies.filter((copy) => !isLeaving(copy));
+    return true;
+  }
+
+  leave(lockRequest: PlainRequest, copy: PlainCopy): void {
+    if (!this.outlives(lockRequest, (each) => each === copy)) this.remove((other) => other === lockRequest);
+  }
+
+  /** Rule 14. */
+  endRequest({ requester, deadline, state }: PlainRequest, atMs: number, cause: string): void {
+    if (requester !== undefined && state !== "lost") this.tombstones.getOrInsert(deadline!.secret, { atMs, cause });
   }
 
   /** @param findEndMs - returns until when a holder may rely on its lease. */
-  loseLeases(findEndMs: (lease: PlainRequest) => number): void {
+  loseLeases(logTimeMs: number, cause: string, findEndMs: (lease: PlainRequest) => number): void {
     for (const lockRequest of this.lockRequests.filter(({ deadline, state }) => deadline?.secret && state !== "lost")) {
-      if (isLease(lockRequest))
+      if (isLease(lockRequest)) {
+        this.endRequest(lockRequest, logTimeMs, cause);
         [lockRequest.state, lockRequest.endsAtMs] = ["lost", findEndMs(lockRequest) + lockRequest.delayMs];
-      else lockRequest.deadline = undefined;
+      } else {
+        Object.assign(lockRequest, {
+          deadline: undefined,
+          requester: undefined,
+          copies: lockRequest.copies.slice(0, 1),
+        });
+      }
     }
   }
 
@@ -126,6 +201,15 @@ const deadline = fc.option(fc.record({ ttlMs: fc.constantFrom(10, 50), secret: f
   nil: undefined,
   freq: 2,
 });
+const value = fc.constantFrom(Uint8Array.of(1), Uint8Array.of(2));
+const requester = fc.record(
+  { tokenName: fc.constantFrom("", "billing"), hasOwner: fc.boolean() },
+  { noNullPrototype: true },
+);
+/** How a repetition or a withdrawal differs from the latest lock request with its secret. */
+const difference = fc.constantFrom(...Array<string>(8).fill("none"), "token", "hasOwner", "value", "value", "terms");
+/** Chooses a copy that the log lists, or else a session and a number. */
+const place = fc.nat(5);
 /** The id of the latest lock request with this secret, of the one before it, or one that is wrong in one part. */
 const leaseId = {
   secret,
@@ -144,32 +228,60 @@ const action = fc.oneof(
       delayMs: fc.constantFrom(0, 0, 30),
       sessionTtlMs: fc.constant(20),
       deadline,
+      value,
+      requester: fc.option(requester, { nil: undefined, freq: 3 }),
     }),
   },
   {
-    weight: 2,
+    weight: 7,
     arbitrary: fc.record({
       kind: fc.constant("repeat" as const),
       session,
       claim: requestNumber,
       secret,
-      wait: fc.boolean(),
+      wait: fc.constantFrom(true, true, true, false),
+      difference,
+      isOld: fc.constantFrom(false, false, false, true),
+      count: fc.constantFrom(...Array<number>(12).fill(1), COPIES_MAX - 1, COPIES_MAX),
     }),
   },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant("collect" as const), place: fc.nat(3) }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("withdraw" as const), secret, difference }) },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      kind: fc.constant("dequeue" as const),
+      session,
+      claims: fc.array(requestNumber, { maxLength: 3 }),
+    }),
+  },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("cancel-all" as const), secret }) },
+  { weight: 3, arbitrary: fc.record({ kind: fc.constant("collect" as const), place }) },
   {
     weight: 2,
-    arbitrary: fc.record({ kind: fc.constant("extend" as const), ...leaseId, ttlMs: fc.constantFrom(0, 5, 80) }),
+    arbitrary: fc.record({
+      kind: fc.constant("extend" as const),
+      ...leaseId,
+      ttlMs: fc.constantFrom(0, 5, 80, 2 * HOUR_MS),
+    }),
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("release-lease" as const), ...leaseId }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("restore-backup" as const, "lose-entries" as const) }) },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constant("cancel" as const), session, claim: requestNumber }) },
+  { weight: 4, arbitrary: fc.record({ kind: fc.constant("cancel" as const), session, claim: requestNumber, place }) },
   {
     weight: 2,
     arbitrary: fc.record({ kind: fc.constant("release" as const), session, claim: requestNumber, stale: fc.boolean() }),
   },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("end" as const), session }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant("pass" as const), ms: fc.integer({ min: 1, max: 60 }) }) },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: fc.constant("pass" as const),
+      ms: fc.oneof(
+        { weight: 5, arbitrary: fc.integer({ min: 1, max: 60 }) },
+        fc.constantFrom(HOUR_MS - 200, HOUR_MS + 1),
+      ),
+    }),
+  },
   {
     weight: 1,
     arbitrary: fc.record({ kind: fc.constant("force" as const), lock: fc.constantFrom(...locks), now: fc.boolean() }),
@@ -194,37 +306,77 @@ const CONDITIONS = [
   "a revoked lease is not extended",
   "a restore ends a lease",
   "a loss ends a lease",
+  "copies wait side by side",
+  "a copy displaces a recipient",
+  "a copy displaces a waiter",
+  "a copy has another caller",
+  "a copy without a requester joins",
+  "a requester joins a lock request without one",
+  "a recipient uses its number again",
+  "a copy leaves, and another stays",
+  "a copy loses its session, and another stays",
+  "a recipient outlives its session",
+  "a lease is given back",
+  "a withdrawal ends a wait",
+  "a withdrawal ends a lease",
+  "a withdrawal is refused",
+  ...["a withdrawal", "a release", "an expiry", "a forced release", "a restore", "a loss"].map(
+    (cause) => `a copy follows ${cause}`,
+  ),
 ];
 
 /** Checks what the log answers about a lock request after `acquire`, `collect` or `extend`. */
-function expectResult(log: LogOfOne, lockRequest: PlainRequest, result: LockShape["result"]): void {
+function expectResult(log: LogOfOne, lockRequest: PlainRequest, result: LockShape["result"], copy?: PlainCopy): void {
   const { state, sequence, token, endsAtMs } = lockRequest;
   if (isLease(lockRequest))
     return assert.deepEqual(result, { kind: "lease", state, sequence, token, remainingMs: endsAtMs - log.logTimeMs });
   assert.ok(result.kind === "claim");
-  assert.deepEqual(
-    [result.session, result.status.claim, result.status.token],
-    [lockRequest.session, lockRequest.id, token],
-  );
+  assert.deepEqual([result.session, result.status.claim, result.status.token], [copy!.session, copy!.id, token]);
   if (state !== "queued") assert.deepEqual([result.status.state, result.status.untilMs], [state, endsAtMs]);
 }
 
-function acquire(
-  log: LogOfOne,
-  plain: PlainLocks,
-  seen: Set<string>,
-  what: Extract<Action, { kind: "acquire" }>,
-): void {
-  const { session, claim: id, wants, wait, delayMs, sessionTtlMs, deadline } = what;
-  const command = { kind: "acquire", claim: id, wants, wait, delayMs, sessionTtlMs, deadline } as const;
-  const result = log.apply(session, { ...command, value: new Uint8Array(0) });
-  const own = plain.lockRequests.find(
-    (lockRequest) => lockRequest.state !== "lost" && lockRequest.session === session && lockRequest.id === id,
-  );
-  let lockRequest = own ?? plain.findBySecret(deadline?.secret);
-  if (lockRequest === undefined) {
-    const terms = { session, id, wants, delayMs, sessionTtlMs, deadline };
-    lockRequest = { sequence: log.revision, ...terms, state: "queued", token: 0, longestMs: 0, endsAtMs: 0 };
+type Acquire = Omit<Extract<Action, { kind: "acquire" }>, "kind">;
+
+const hasSameTerms = (one: PlainRequest, other: Acquire): boolean =>
+  JSON.stringify([one.wants, one.deadline]) === JSON.stringify([other.wants, other.deadline]);
+
+function acquire(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acquire): void {
+  const { session, claim: id, wants, wait, delayMs, sessionTtlMs, deadline, value } = what;
+  const requester = deadline?.secret ? what.requester : undefined;
+  const terms = { wants, delayMs, sessionTtlMs, deadline, value, requester };
+  const result = log.apply(session, { kind: "acquire", claim: id, wait, ...terms });
+  const own = plain.findCopy(session, id);
+  const copy = own.copy ?? { session, id, isRecipient: false };
+  let lockRequest = own.lockRequest ?? plain.findBySecret(deadline?.secret);
+  if (own.lockRequest !== undefined) {
+    if (copy.isRecipient) seen.add("a recipient uses its number again");
+    if (!hasSameTerms(own.lockRequest, what))
+      return assert.deepEqual(result, { kind: "refused", reason: "claim-in-use" });
+  } else if (lockRequest !== undefined) {
+    const hasOtherTerms = !hasSameTerms(lockRequest, what) || lockRequest.delayMs !== delayMs;
+    if (hasOtherTerms || (requester !== undefined && !belongsTo(lockRequest, requester, value))) {
+      seen.add(hasOtherTerms ? "a repetition has other terms" : "a copy has another caller");
+      return assert.deepEqual(result, { kind: "refused", reason: "secret-in-use" });
+    }
+    if (lockRequest.state === "queued" && !wait) return assert.equal(result.kind, "busy");
+    join(lockRequest, copy, requester, seen);
+  } else {
+    const tombstone = plain.tombstones.get(deadline?.secret);
+    // The log may forget a tombstone after an hour, but need not.
+    if (tombstone !== undefined && (log.logTimeMs - tombstone.atMs <= HOUR_MS || isDeepStrictEqual(result, ENDED))) {
+      seen.add(`a copy follows ${tombstone.cause}`);
+      return assert.deepEqual(result, ENDED);
+    }
+    plain.tombstones.delete(deadline?.secret);
+    const start = {
+      state: "queued",
+      token: 0,
+      longestMs: 0,
+      endsAtMs: 0,
+      wasCollected: false,
+      hasUnknownHolder: false,
+    } as const;
+    lockRequest = { sequence: log.revision, copies: [copy], ...terms, ...start };
     if (!wait && !plain.canHave(lockRequest, plain.lockRequests)) {
       assert.ok(result.kind === "busy");
       if (result.delayedUntilMs > 0) seen.add("busy by delay");
@@ -233,21 +385,88 @@ function acquire(
     plain.lockRequests.push(lockRequest);
     plain.history.push({ ...lockRequest });
     plain.grantAll(log);
-  } else if (
-    JSON.stringify([lockRequest.wants, lockRequest.deadline]) !== JSON.stringify([wants, deadline]) ||
-    (own === undefined && lockRequest.delayMs !== delayMs)
-  ) {
-    if (own === undefined) seen.add("a repetition has other terms");
-    return assert.deepEqual(result, { kind: "refused", reason: own ? "claim-in-use" : "secret-in-use" });
-  } else if (isLease(lockRequest)) {
-    seen.add("a repetition gets the lease");
-  } else if (own === undefined) {
-    if (lockRequest.state === "queued" && !wait) return assert.equal(result.kind, "busy");
-    [lockRequest.session, lockRequest.id] = [session, id];
-    seen.add("a repetition takes the place");
   }
-  plain.collect(lockRequest, log.logTimeMs);
-  expectResult(log, lockRequest, result);
+  plain.collect(lockRequest!, copy, log.logTimeMs);
+  expectResult(log, lockRequest!, result, copy);
+}
+
+/** Rules 10 and 12. */
+function join(lockRequest: PlainRequest, copy: PlainCopy, requester: Requester | undefined, seen: Set<string>): void {
+  if (isLease(lockRequest)) seen.add("a repetition gets the lease");
+  if (lockRequest.requester === undefined && requester === undefined) {
+    if (isLease(lockRequest)) return;
+    seen.add("a repetition takes the place");
+    lockRequest.copies = [copy];
+    return;
+  }
+  if (requester === undefined) seen.add("a copy without a requester joins");
+  if (lockRequest.requester === undefined) seen.add("a requester joins a lock request without one");
+  if (lockRequest.state === "queued") seen.add("copies wait side by side");
+  lockRequest.requester ??= requester;
+  const { copies } = lockRequest;
+  const displaced = copies.length < COPIES_MAX ? null : (copies.find(({ isRecipient }) => isRecipient) ?? copies[0]!);
+  if (displaced !== null) seen.add(`a copy displaces a ${displaced.isRecipient ? "recipient" : "waiter"}`);
+  if (displaced?.isRecipient) lockRequest.hasUnknownHolder = true;
+  lockRequest.copies = [...copies.filter((each) => each !== displaced), copy];
+}
+
+/** Returns the terms of the latest lock request with this secret, with that difference. */
+function varyTerms(plain: PlainLocks, secret: string, difference: string) {
+  const unsent = {
+    wants: [want("a")],
+    delayMs: 0,
+    sessionTtlMs: 20,
+    deadline: { ttlMs: 50, secret },
+    value: Uint8Array.of(1),
+    requester: undefined,
+  };
+  const first = plain.history.findLast(({ deadline }) => deadline?.secret === secret) ?? unsent;
+  const { tokenName, hasOwner } = first.requester ?? { tokenName: "", hasOwner: true };
+  return {
+    ...first,
+    wants:
+      difference === "terms"
+        ? [want(first.wants[0]!.lock === "a" ? "b" : "a"), ...first.wants.filter(({ lock }) => lock === "c")]
+        : first.wants,
+    value: difference === "value" ? Uint8Array.of(3) : first.value,
+    requester: {
+      tokenName: difference === "token" ? "refunds" : tokenName,
+      hasOwner: difference === "hasOwner" ? !hasOwner : hasOwner,
+    },
+  };
+}
+
+function withdraw(log: LogOfOne, plain: PlainLocks, seen: Set<string>, secret: string, difference: string): void {
+  const { wants, value, requester } = varyTerms(plain, secret, difference);
+  const locks = wants.map(({ lock }) => lock);
+  const result = log.apply(4, { kind: "withdraw", secret, locks, value, requester });
+  const lockRequest = plain.findBySecret(secret);
+  if (lockRequest !== undefined) {
+    if (
+      !isDeepStrictEqual(
+        lockRequest.wants.map(({ lock }) => lock),
+        locks,
+      ) ||
+      !belongsTo(lockRequest, requester, value)
+    ) {
+      seen.add("a withdrawal is refused");
+      return assert.deepEqual(result, { kind: "refused", reason: "secret-in-use" });
+    }
+    seen.add(`a withdrawal ends a ${isLease(lockRequest) ? "lease" : "wait"}`);
+  }
+  assert.deepEqual(result, { kind: "released", released: lockRequest !== undefined });
+  plain.remove((other) => other === lockRequest);
+  plain.tombstones.getOrInsert(secret, { atMs: log.logTimeMs, cause: "a withdrawal" });
+}
+
+function cancel(log: LogOfOne, plain: PlainLocks, seen: Set<string>, session: number, id: number): void {
+  const { lockRequest, copy } = plain.findCopy(session, id);
+  const was = lockRequest === undefined ? "none" : lockRequest.state === "queued" ? "queued" : "held";
+  assert.deepEqual(log.apply(session, { kind: "cancel", claim: id }), { kind: "cancelled", was });
+  if (lockRequest === undefined) return;
+  plain.leave(lockRequest, copy!);
+  if (plain.lockRequests.includes(lockRequest)) seen.add("a copy leaves, and another stays");
+  else if (copy!.isRecipient) seen.add("a lease is given back");
 }
 
 function useLease(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Extract<Action, { id: unknown }>): void {
@@ -269,66 +488,77 @@ function useLease(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Ext
       kind: "released",
       released: lockRequest !== undefined,
     });
+    if (lockRequest !== undefined) plain.endRequest(lockRequest, log.logTimeMs, "a release");
     return plain.remove((other) => other === lockRequest);
   }
   const result = log.apply(4, { kind: what.kind, lease, ttlMs: what.ttlMs });
-  if (lockRequest === undefined || !isLease(lockRequest))
-    return assert.deepEqual(result, { kind: "lease", state: "ended", sequence: 0, token: 0, remainingMs: 0 });
+  if (lockRequest === undefined || !isLease(lockRequest)) return assert.deepEqual(result, ENDED);
   if (lockRequest.state === "revoked") seen.add("a revoked lease is not extended");
-  plain.collect(lockRequest, log.logTimeMs, what.ttlMs || undefined);
+  plain.extend(lockRequest, log.logTimeMs, what.ttlMs || undefined);
   expectResult(log, lockRequest, result);
 }
 
 /** Applies one action to the machine and to the model. */
 function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Action): void {
-  const live = (): ((lockRequest: PlainRequest) => boolean) => (lockRequest) => lockRequest.state !== "lost";
-  const find = (owner: number, id: number): PlainRequest | undefined =>
-    plain.lockRequests.filter(live()).find((lockRequest) => lockRequest.session === owner && lockRequest.id === id);
   switch (what.kind) {
     case "acquire":
       return acquire(log, plain, seen, what);
     case "repeat": {
-      const first = plain.history.findLast(({ deadline }) => deadline?.secret === what.secret);
-      if (first !== undefined) acquire(log, plain, seen, { ...first, ...what, kind: "acquire" });
+      const terms = { ...varyTerms(plain, what.secret, what.difference), ...(what.isOld && { requester: undefined }) };
+      for (let index = 0; index < what.count; index++)
+        acquire(log, plain, seen, { ...terms, ...what, claim: what.claim + 3 * index });
       return;
     }
     case "collect": {
-      const lockRequest = plain.lockRequests.filter((each) => each.state !== "lost" && !isLease(each))[what.place];
-      if (lockRequest === undefined) return;
-      const result = log.apply(lockRequest.session, { kind: "collect", claim: lockRequest.id });
-      plain.collect(lockRequest, log.logTimeMs);
+      const { lockRequest, copy } = plain.listCopies().filter((each) => !each.copy.isRecipient)[what.place] ?? {};
+      if (lockRequest === undefined || copy === undefined) return;
+      const result = log.apply(copy.session, { kind: "collect", claim: copy.id });
+      plain.collect(lockRequest, copy, log.logTimeMs);
       if (isLease(lockRequest)) seen.add("a waiter collects its lease");
-      return expectResult(log, lockRequest, result);
+      return expectResult(log, lockRequest, result, copy);
     }
     case "extend":
     case "release-lease":
       useLease(log, plain, seen, what);
       break;
+    case "withdraw":
+      withdraw(log, plain, seen, what.secret, what.difference);
+      break;
     case "cancel": {
-      const found = find(what.session, what.claim);
-      const result = log.apply(what.session, { kind: "cancel", claim: what.claim });
-      const was = found === undefined ? "none" : found.state === "queued" ? "queued" : "held";
-      assert.deepEqual(result, { kind: "cancelled", was });
-      plain.remove((lockRequest) => lockRequest === found);
+      const { session, id } = plain.listCopies()[what.place]?.copy ?? { session: what.session, id: what.claim };
+      cancel(log, plain, seen, session, id);
       break;
     }
+    case "cancel-all":
+      for (const { session, id } of plain.findBySecret(what.secret)?.copies ?? [])
+        cancel(log, plain, seen, session, id);
+      break;
+    case "dequeue":
+      log.apply(what.session, { kind: "dequeue", claims: what.claims });
+      for (const id of what.claims) {
+        const { lockRequest, copy } = plain.findCopy(what.session, id);
+        if (lockRequest?.state === "queued") plain.leave(lockRequest, copy!);
+      }
+      break;
     case "release": {
-      const found = find(what.session, what.claim);
-      const token = (found?.token ?? 0) + (what.stale ? -1 : 0);
+      const { lockRequest, copy } = plain.findCopy(what.session, what.claim);
+      const token = (lockRequest?.token ?? 0) + (what.stale ? -1 : 0);
       if (token < 1) return;
-      const released = found !== undefined && !what.stale;
+      const released = !copy!.isRecipient && !what.stale;
       const result = log.apply(what.session, { kind: "release", claim: what.claim, token });
       assert.deepEqual(result, { kind: "released", released });
-      if (released) plain.remove((lockRequest) => lockRequest === found);
+      if (released) plain.leave(lockRequest!, copy!);
       break;
     }
     case "end": {
       if (!log.liveSessions.has(what.session)) return;
       log.endSessions(what.session);
-      for (const lockRequest of [...plain.lockRequests].filter(
-        (one) => one.session === what.session && one.state !== "lost",
-      )) {
-        if (lockRequest.state === "queued") plain.remove((other) => other === lockRequest);
+      const own = plain.listCopies().filter(({ copy }) => copy.session === what.session);
+      if (own.some(({ copy }) => copy.isRecipient)) seen.add("a recipient outlives its session");
+      const isLeaving = (copy: PlainCopy): boolean => copy.session === what.session && !copy.isRecipient;
+      for (const lockRequest of new Set(own.filter(({ copy }) => isLeaving(copy)).map((each) => each.lockRequest))) {
+        if (plain.outlives(lockRequest, isLeaving)) seen.add("a copy loses its session, and another stays");
+        else if (lockRequest.state === "queued") plain.remove((other) => other === lockRequest);
         else {
           plain.lose(lockRequest, log.logTimeMs);
           seen.add("lost");
@@ -349,6 +579,7 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
           if (lockRequest.state === "lost") plain.remove((other) => other === lockRequest);
           else {
             seen.add(lockRequest.state === "held" ? "held to its deadline" : "revoked to the end");
+            plain.endRequest(lockRequest, log.logTimeMs, "an expiry");
             plain.lose(lockRequest, log.logTimeMs);
           }
         }
@@ -362,6 +593,7 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
       log.apply(4, { kind: "force", lock: what.lock, token: 0, now: what.now, reason: "model" });
       for (const lockRequest of [...plain.lockRequests]) {
         if (lockRequest.state === "queued" || !lockRequest.wants.some(({ lock }) => lock === what.lock)) continue;
+        plain.endRequest(lockRequest, log.logTimeMs, "a forced release");
         if (what.now) plain.remove((other) => other === lockRequest);
         else if (lockRequest.state === "held") {
           lockRequest.state = "revoked";
@@ -374,16 +606,16 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
     case "restore": {
       const before = imageBytes(log.machine.image());
       log.machine = log.restored(what.chunkBytes);
-      lockMachine.lockKeeper!(log.machine).noteRestored!(log.revision);
+      lockMachine.lockKeeper!(log.machine).noteRestored!(log.revision, log.logTimeMs);
       assert.deepEqual(imageBytes(log.machine.image()), before);
       return;
     }
     case "restore-backup": {
       log.machine = log.restored();
       log.revision += 1_000;
-      lockMachine.lockKeeper!(log.machine).noteRestored!(log.revision);
+      lockMachine.lockKeeper!(log.machine).noteRestored!(log.revision, log.logTimeMs);
       if (plain.lockRequests.some(isLease)) seen.add("a restore ends a lease");
-      plain.loseLeases(({ endsAtMs }) => endsAtMs);
+      plain.loseLeases(log.logTimeMs, "a restore", ({ endsAtMs }) => endsAtMs);
       return;
     }
     case "lose-entries": {
@@ -393,7 +625,7 @@ function perform(log: LogOfOne, plain: PlainLocks, seen: Set<string>, what: Acti
       assert.equal(lockMachine.lockKeeper!(log.machine).findLongestLeaseMs!(), Math.max(...spansMs));
       log.machine.entriesLost!(log.now(0));
       if (plain.lockRequests.some(isLease)) seen.add("a loss ends a lease");
-      plain.loseLeases(({ longestMs }) => log.logTimeMs + longestMs);
+      plain.loseLeases(log.logTimeMs, "a loss", ({ longestMs }) => log.logTimeMs + longestMs);
       break;
     }
   }
@@ -415,8 +647,7 @@ function compare(log: LogOfOne, plain: PlainLocks): void {
       ]);
     const meant = (lockRequests: readonly PlainRequest[]): unknown =>
       lockRequests.map((lockRequest) => [
-        lockRequest.session,
-        lockRequest.id,
+        ...ownerOf(lockRequest),
         lockRequest.state,
         lockRequest.token,
         lockRequest.endsAtMs,
@@ -430,7 +661,23 @@ function compare(log: LogOfOne, plain: PlainLocks): void {
       if (state !== "lost") assert.equal(log.validate(name, token), true);
     }
   }
+  for (const { lockRequest, copy } of plain.listCopies().filter((each) => each.lockRequest.requester !== undefined)) {
+    const { state, token } = lockRequest;
+    const status = copy.isRecipient ? "none" : token === 0 ? state : `${state} ${token}`;
+    assert.equal(log.status(copy.session, copy.id).replace("delayed", "queued"), status);
+  }
 }
+
+const copyOf = (secret: string) =>
+  ({ kind: "repeat", session: 1, claim: 1, secret, wait: true, difference: "none", isOld: false, count: 1 }) as const;
+const RESTORE_ENDS_AN_OLD_LEASE: Action[] = [
+  copyOf(SECRETS[0]!),
+  { kind: "extend", secret: SECRETS[0]!, id: "right", ttlMs: 2 * HOUR_MS },
+  { kind: "pass", ms: HOUR_MS + 1 },
+  { kind: "restore-backup" },
+  { kind: "withdraw", secret: SECRETS[1]!, difference: "none" },
+  copyOf(SECRETS[0]!),
+];
 
 test("the machine does what a plain list of lock requests, searched from the front, would do", async () => {
   const seen = new Set<string>();
@@ -451,7 +698,7 @@ test("the machine does what a plain list of lock requests, searched from the fro
         }
       }
     }),
-    { seed: 10, numRuns: 800 },
+    { seed: 10, numRuns: 800, examples: [[RESTORE_ENDS_AN_OLD_LEASE]] },
   );
   const missed = CONDITIONS.filter((condition) => !seen.has(condition));
   assertCoverage(missed.length === 0, `these never occurred: ${missed.join(", ")}`);
