@@ -138,12 +138,23 @@ const leaseUse = fc.tuple(
   fc.option(ttl, { nil: undefined }),
   fc.constantFrom("same", "same", "same", ...Object.keys(VARIANTS)),
 );
+const variant = fc.constantFrom(...Array<string>(10).fill("same"), ...Object.keys(VARIANTS));
 /** What happens to one request, and the pause after it. Without a pause, the events race. */
-const copyEvent = fc.tuple(
-  fc.oneof(fc.constantFrom("copy", "copy", "declining copy", "old copy"), fc.constantFrom(...COPY_EVENTS)),
-  fc.constantFrom(0, 10, 10, 40),
-  fc.constantFrom(...Array<string>(12).fill("same"), ...Object.keys(VARIANTS)),
-);
+const copyEvents = (events: readonly string[], minLength: number, maxLength: number) =>
+  fc.array(fc.tuple(fc.constantFrom(...events), fc.constantFrom(0, 10, 10, 40), variant), {
+    minLength,
+    maxLength,
+    size: "max",
+  });
+const COPIES = ["copy", "copy", "declining copy", "old copy"];
+/** Copies come first, something happens to them, and further ones come late. */
+const copying = fc
+  .tuple(
+    copyEvents([...COPIES, ...COPIES, "many copies", "withdraw"], 1, 3),
+    copyEvents(COPY_EVENTS, 2, 5),
+    copyEvents(COPIES, 0, 2),
+  )
+  .map((parts) => parts.flat());
 
 const COMMANDS = {
   acquire: [8, ...acquiring],
@@ -190,8 +201,14 @@ const COMMANDS = {
   leaseAndUse: [3, name, leasing, fc.array(leaseUse, { minLength: 1, maxLength: 4 })],
   useWrongIds: [1, names, flag],
   leaseBehindHolder: [3, leasing, fc.constantFrom("stays", "dies", "gives up", "freezes"), fc.boolean()],
-  sendCopies: [5, leasing, flag, fc.array(copyEvent, { minLength: 3, maxLength: 8, size: "max" })],
-  leaseAfterLongWait: [1, leasing, fc.constantFrom(100, 300), fc.constantFrom(400, 900)],
+  sendCopies: [5, leasing, flag, copying],
+  loseCopy: [
+    3,
+    leasing,
+    fc.constantFrom("first gives up", "hasty copy", "guest dies", "guest dies"),
+    copyEvents(COPY_EVENTS, 1, 2),
+  ],
+  leaseAfterLongWait: [2, leasing, fc.constantFrom(100, 100, 300), fc.constantFrom(400, 400, 900)],
   leaseAndCutOff: [1, name, leasing, ...cutting],
   holdTooLong: [2, fc.constantFrom(20, 250), flag, fc.constantFrom("freezes", "sleeps", "dies")],
   close: [1],
@@ -441,7 +458,7 @@ class LocksModel {
   #noteLease(request: Acquisition | LeaseRequest, step): void {
     const lockRequest = findBySecret(this.#locks.lockRequests, request.secret);
     if (!lockRequest?.isLease || lockRequest.state !== "held") return;
-    request.servedAtMs = this.run.world.nowMs;
+    request.noteServed();
     this.#leases.notePromise(lockRequest, step);
   }
 
@@ -975,7 +992,9 @@ class LocksModel {
   /** Several processes send copies of one request, which may have to wait. They end in all ways, in any order. */
   async sendCopies(caller: Caller, drawn, isBehindHolder: boolean, events): Promise<void> {
     const name = `l/copied/${++this.#count}`;
-    const wish = { ...drawn, isRepeatable: true, abortsAt: undefined, declinesAfterMs: undefined };
+    // The events say when a copy leaves.
+    const patient = { timeoutMs: 0, ifAvailable: false, abortsAt: undefined, declinesAfterMs: undefined };
+    const wish = { ...drawn, ...patient, isRepeatable: true };
     const copies = new Copies(this, this.#leases, this.#witness, name, this.#prepareLease(caller, [name], wish), {
       beginLease: (...all) => this.#beginLease(...all),
       connectGuest: (isOld) => this.#connectGuest(isOld),
@@ -985,6 +1004,11 @@ class LocksModel {
       describe: () => this.describe(this.#witness, name, {}),
     });
     await caller.shield(() => copies.play(isBehindHolder, events));
+  }
+
+  /** A copy seldom leaves by chance while another one waits. */
+  loseCopy(caller: Caller, drawn, loss: string, events): Promise<void> {
+    return this.sendCopies(caller, drawn, true, [["copy", 0], ["copy", 10], [loss, 40], ...events]);
   }
 
   /** The drift during the wait would cost more than a tenth of the lease, or a little less. */
@@ -1228,6 +1252,16 @@ testModel("locks and elections agree with a list of lock requests", {
       commands: [["leaseAndCutOff", "l/a", { ttlMs: 2_500, timeoutMs: 200, isRepeatable: true }, "both", 300, 600]],
     },
     "a holder with holdMsMax has waited, and freezes": { commands: [["holdTooLong", 250, true, "freezes"]] },
+    "slow answers leave a holder less than its holdMsMax": {
+      commands: [["waitAndCutOff", { holdMs: 0, holdMsMax: 1_300 }, 60, false, "requests", 700, 600]],
+    },
+    "a step of the wall clock brings the deadline of holdMsMax near": {
+      commands: [
+        ["acquire", ["l/a"], { holdMs: 900, holdMsMax: 1_300, timeoutMs: 0 }, false],
+        ["pause", 700],
+        ["jumpClock", 700],
+      ],
+    },
     "a power cut leaves a block unreadable": { world: "cluster", seed: 552_081_223, commands: [["loseBlock"]] },
   },
   limits: LIMITS,

@@ -91,6 +91,8 @@ export class Acquisition {
   readonly #holdMsMax: number;
   /** When that time is over. */
   #holdEndMs = Infinity;
+  /** The holder may stop from then on. That is before `#holdEndMs` only if a fault has delayed its answers (lock rules 3 and 8). */
+  #earliestHoldEndMs = Infinity;
   #isAnswered = false;
   #wasRevoked = false;
   /** Whether the lock request has ended otherwise than by a command of its holder. */
@@ -165,8 +167,13 @@ export class Acquisition {
     assert.ok(remainingMs <= holdLeftMs + CLOCK_GAIN_MS, `${this.what} counts on more than its holdMsMax`);
     // Then `remainingMs` says nothing about the lease.
     if (remainingMs >= holdLeftMs - CLOCK_GAIN_MS) return;
-    if (held.state === "held") assert.ok(remainingMs > 0.95 * (LEASE_MS / 3), `${this.what} is not in jeopardy`);
-    else if (!held.revoked) assert.ok(remainingMs < LEASE_MS / 3, `${this.what} is ${held.state} too early`);
+    if (held.state !== "held")
+      return assert.ok(held.revoked || remainingMs < LEASE_MS / 3, `${this.what} is ${held.state} too early`);
+    // The deadline in the log also limits `remainingMs`, and a step of the wall clock brings it nearer (lock rule 7).
+    const mayDeadlineBeNear =
+      this.#holdMsMax < Infinity &&
+      (this.#context.hasOddClock(this.caller) || nowMs + remainingMs >= this.#earliestHoldEndMs - CLOCK_GAIN_MS);
+    assert.ok(mayDeadlineBeNear || remainingMs > 0.95 * (LEASE_MS / 3), `${this.what} is not in jeopardy`);
   }
 
   /** The wall clock has just jumped beyond the lease. It may be wrong, so the lock is in doubt, but not lost. */
@@ -304,6 +311,9 @@ export class Acquisition {
     const held = (this.held = run.cover("HeldLock", granted, ["handleStatus", "checkClocks"]));
     this.#isAnswered = true;
     this.#holdEndMs = run.world.nowMs + this.#holdMsMax;
+    const wasTroubled = this.#context.patience.wasTroubled(this.caller.client, this.beganMs);
+    const provenEndMs = wasTroubled ? this.beganMs + this.#holdMsMax + HOLD_GRACE_MS : Infinity;
+    this.#earliestHoldEndMs = Math.min(this.#holdEndMs, provenEndMs);
     assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.what} is granted`);
     assert.ok(holds(this.lockRequest) || this.wasForcedNow || this.#isExcused(), `${this.what} has an old grant`);
     if (!holds(this.lockRequest)) this.#judgeEnd();
@@ -352,7 +362,8 @@ export class Acquisition {
     assert.ok(this.#wasRevoked || this.wasForcedNow || !held.revoked, `${this.what} reports a false revocation`);
     if (this.#isTooLong(held)) {
       this.#context.run.hit("a holder exceeds its time");
-      return assert.ok(this.#context.run.world.nowMs >= this.#holdEndMs - CLOCK_GAIN_MS, `${this.what} is lost early`);
+      const { nowMs } = this.#context.run.world;
+      return assert.ok(nowMs >= this.#earliestHoldEndMs - CLOCK_GAIN_MS, `${this.what} is lost early`);
     }
     if (this.wasForcedNow || this.#isExcused() || ["held", "released"].includes(states.at(-1)!)) return;
     assert.ok(held.revoked, `${this.what} became ${states.at(-1)} without a reason`);

@@ -10,6 +10,7 @@ import type { Acquisition, Context } from "./acquisition.ts";
 import type { LeaseRequest, Leases } from "./leases.ts";
 import { COPIES_MAX, SESSION_TTL_MS } from "./plain-locks.ts";
 
+/** Some stand here twice, so that they are drawn more often. */
 export const COPY_EVENTS = [
   "copy",
   "declining copy",
@@ -21,7 +22,11 @@ export const COPY_EVENTS = [
   "first gives up",
   "last gives up",
   "guest dies",
+  "guest dies",
   "grant",
+  "grant",
+  "withdraw",
+  "withdraw",
   "withdraw",
   "withdraw",
   "release",

@@ -177,6 +177,9 @@ export class LeaseRequest {
   readonly #leases: Leases;
   readonly #beganMs: number;
   readonly #deadlineMs: number;
+  /** These two are measured by the caller's clock, which stops while its machine sleeps. */
+  readonly #beganOwnMs: number;
+  #waitMs = 0;
   readonly #firstState: number;
   readonly #abort = new AbortController();
 
@@ -202,6 +205,7 @@ export class LeaseRequest {
     this.isRepeatable = options.requestId !== undefined;
     this.secret = options.requestId?.replaceAll("-", "");
     this.#beganMs = nowMs;
+    this.#beganOwnMs = caller.client.process.clock.nowMs();
     this.#deadlineMs = nowMs + (options.timeoutMs || Infinity);
     this.#firstState = context.states.length - 1;
     if (abortsAt !== undefined) void caller.sleep(abortsAt).then(() => this.giveUp());
@@ -236,6 +240,11 @@ export class LeaseRequest {
   mayExtendBy(ttlMs: number): boolean {
     const allowanceMs = (this.#context.run.world.nowMs - this.#beganMs) * ALLOWANCE_SHARE;
     return this.servedAtMs !== null && ttlMs >= this.wish.ttlMs! && ttlMs <= this.wish.ttlMs! + allowanceMs + 0.001;
+  }
+
+  noteServed(): void {
+    this.servedAtMs = this.#context.run.world.nowMs;
+    this.#waitMs = this.caller.client.process.clock.nowMs() - this.#beganOwnMs;
   }
 
   /** The log has applied its `acquire`, and has not listed it. */
@@ -306,9 +315,10 @@ export class LeaseRequest {
   /** After a long wait, the caller gets a whole lease, as if it had asked only when the log served it (lock rule 15). */
   #judgeAllowance({ validMs }: Lease): void {
     const { run, patience } = this.#context;
-    const [waitMs, ttlMs] = [this.servedAtMs! - this.#beganMs, this.wish.ttlMs!];
+    const [waitMs, ttlMs] = [this.#waitMs, this.wish.ttlMs!];
     if (waitMs * (1 - RELIABLE_SHARE) <= ttlMs * DRIFT_SHARE_MAX + ROUNDING_MS) return;
-    if (patience.wasTroubled(this.caller.client, this.#beganMs) || this.#context.isExcused(this.caller)) return;
+    // If the extension fails, the client returns the lease as it is.
+    if (this.#deadlineMs < Infinity && patience.wasTroubled(this.caller.client, this.servedAtMs!)) return;
     run.hit("a long wait needs an allowance for drift");
     const leftMs = validMs - waitMs;
     assert.ok(leftMs >= localLeaseMs(ttlMs) - ROUNDING_MS, `${this.what} has only ${leftMs} ms after its wait`);
