@@ -1116,8 +1116,9 @@ class LocksModel {
   }
 }
 
+/** The lease outlasts the time in which a client must give it back. */
 const copiesAtFreeLock = (...events: string[]) =>
-  ["sendCopies", { ttlMs: 300, delayMs: 0, timeoutMs: 0 }, false, events.map((event) => [event, 10])] as const;
+  ["sendCopies", { ttlMs: 900, delayMs: 0 }, false, events.map((event) => [event, 10])] as const;
 const copiesBehindHolder = (...events: string[]) => copiesAtFreeLock(...events).with(2, true);
 
 testModel("locks and elections agree with a list of lock requests", {

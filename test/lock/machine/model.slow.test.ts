@@ -670,6 +670,13 @@ function compare(log: LogOfOne, plain: PlainLocks): void {
 
 const copyOf = (secret: string) =>
   ({ kind: "repeat", session: 1, claim: 1, secret, wait: true, difference: "none", isOld: false, count: 1 }) as const;
+const SESSION_HAS_A_RECIPIENT_AND_A_WAITER: Action[] = [
+  copyOf(SECRETS[1]!),
+  { ...copyOf(SECRETS[0]!), session: 2, count: 2 },
+  { kind: "withdraw", secret: SECRETS[1]!, difference: "none" },
+  { kind: "collect", place: 0 },
+  { kind: "end", session: 2 },
+];
 const RESTORE_ENDS_AN_OLD_LEASE: Action[] = [
   copyOf(SECRETS[0]!),
   { kind: "extend", secret: SECRETS[0]!, id: "right", ttlMs: 2 * HOUR_MS },
@@ -698,7 +705,7 @@ test("the machine does what a plain list of lock requests, searched from the fro
         }
       }
     }),
-    { seed: 10, numRuns: 800, examples: [[RESTORE_ENDS_AN_OLD_LEASE]] },
+    { seed: 10, numRuns: 800, examples: [[SESSION_HAS_A_RECIPIENT_AND_A_WAITER], [RESTORE_ENDS_AN_OLD_LEASE]] },
   );
   const missed = CONDITIONS.filter((condition) => !seen.has(condition));
   assertCoverage(missed.length === 0, `these never occurred: ${missed.join(", ")}`);

@@ -49,8 +49,10 @@ function command(random: () => number): LockShape["command"] {
     case 14:
     case 15:
     case 16: {
+      // An expiry ends a secret for good, so most leases outlast the script.
+      const ttlMs = secret === secrets[1] ? 300 : 3_600_000;
       const terms = { wants: lease.locks.map((lock) => want(lock)), wait: true, delayMs: 50, sessionTtlMs: 100 };
-      const copy = { kind: "acquire", claim, ...terms, value: owner, deadline: { ttlMs: 300, secret } } as const;
+      const copy = { kind: "acquire", claim, ...terms, value: owner, deadline: { ttlMs, secret } } as const;
       return random() < 0.3 ? copy : { ...copy, requester };
     }
     default: {
@@ -93,4 +95,4 @@ function watch(random: () => number): LockShape["watch"] {
     : { kind: "claim", session: 1 + below(random, 3), claim: 1 + below(random, 3) };
 }
 
-for (const { name, run } of machineSuite(lockMachine, { command, query, watch })) test(name, run);
+for (const { name, run } of machineSuite(lockMachine, { command, query, watch, runs: 24, steps: 40 })) test(name, run);
