@@ -213,12 +213,12 @@ test("of more than 16 waiting copies, the oldest gives way", async () => {
 
 const [ONE, OTHER] = ["worker 1", "worker 2"].map((owner) => ({ value: new TextEncoder().encode(owner) }));
 const withToken = (tokenName: string) => ({ [RELAY]: { tokenName } });
-for (const [what, first, second] of [
-  ["another owner", ONE, OTHER],
-  ["no owner", ONE, {}],
-  ["an owner that the request lacks", {}, { value: new TextEncoder().encode("process 0") }],
-  ["another token", withToken("billing"), withToken("refunds")],
-  ["no token", withToken("billing"), {}],
+for (const { what, first, second } of [
+  { what: "another owner", first: ONE, second: OTHER },
+  { what: "no owner", first: ONE, second: {} },
+  { what: "an owner that the request lacks", first: {}, second: { value: new TextEncoder().encode("process 0") } },
+  { what: "another token", first: withToken("billing"), second: withToken("refunds") },
+  { what: "no token", first: withToken("billing"), second: {} },
 ])
   test(`a caller with ${what} can neither repeat nor withdraw a request`, async () => {
     const { ann, ben, restore } = createScene();
