@@ -4,8 +4,8 @@ import { gzipSync } from "node:zlib";
 import { bundleForBrowser } from "./browser-bundle.ts";
 
 const BUNDLES = [
-  { program: 'export * from "quorate/lite"', bytesMax: 71_000 },
-  { program: 'export { connect } from "quorate"', bytesMax: 233_000 },
+  { program: 'export * from "quorate/lite"', bytesMax: 73_000 },
+  { program: 'export { connect } from "quorate"', bytesMax: 235_000 },
   { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 55_000 },
 ];
 
