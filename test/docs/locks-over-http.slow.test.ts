@@ -12,6 +12,7 @@ import { connect, startTestCluster } from "quorate";
 import { CLIENTS, run, skipWithout, WITH_PYTHON_CLIENT } from "../clients/programs.ts";
 import { finished } from "../quorate/command.ts";
 import { killLeader } from "../quorate/kill-leader.ts";
+import { limitMs } from "../real-time.ts";
 import { until } from "../server/embedded-cluster.ts";
 
 const pages = [
@@ -119,7 +120,7 @@ test(
     await using q = connect(cluster.endpoints);
     await using counter = await startCounter();
     const { state, url } = counter;
-    await q.kv.put("ready", "");
+    await q.kv.put("ready", "", { timeoutMs: limitMs(30_000) });
     // The examples begin with the leader, so the kill hits their requests.
     const reports = await Promise.all(cluster.endpoints.map((endpoint) => q.client.status(endpoint)));
     const isLeader = (endpoint: string): number =>
