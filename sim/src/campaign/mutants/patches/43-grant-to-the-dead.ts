@@ -16,7 +16,7 @@ export const grantToTheDead: readonly Mutant[] = [
         replacement: "    }\n",
       },
     ],
-    expects: ["I7", "I3", "I5"],
+    expects: ["I7", "I3", "I5", "I9"],
     revealedBy: "contention",
   },
 ];

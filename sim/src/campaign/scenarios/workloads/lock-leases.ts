@@ -2,7 +2,7 @@
 import { QuorateError } from "@quorate/base";
 import { type Lease, type LeaseOptions, RELAY } from "@quorate/lock";
 import type { CallOptions } from "@quorate/machine";
-import { eventually, PATIENT, type PromisedTime } from "../../../world/facts/patience.ts";
+import { eventually, PATIENT, type PromisedTime, STUCK_MS } from "../../../world/facts/patience.ts";
 import { LeaseBelief } from "../../ghost/lease-belief.ts";
 import { RequestRecord } from "../../ghost/request-record.ts";
 import { requestIdOf } from "../../../world/seeded-secrets.ts";
@@ -19,8 +19,8 @@ const TTLS_MS = [100, 100, 400];
 /** Other clients use one of the latest so many ids or requests. */
 const RECENT_COUNT = 3;
 const ORPHAN = { name: "locks/orphan", ms: 400, delayMs: 50 };
-/** If nobody gives this lease back, it outlasts the wait for free locks at the end of the workload. */
-const UNCLAIMED = { name: "locks/unclaimed", ttlMs: 60_000 };
+/** If nobody gives this lease back, it outlasts the wait for free locks at the end of the workload, also under low limits. */
+const UNCLAIMED = { name: "locks/unclaimed", ttlMs: 2 * STUCK_MS };
 const OWNERS = ["worker", "worker", "worker", "stranger"];
 const PASSED_ON: PromisedTime = {
   ms: 3_000,
