@@ -11,7 +11,7 @@ import { sampleRows } from "../abridged.ts";
 import { type Backup, openBackup, saveBackup } from "../../sim/src/campaign/clients/backup-file.ts";
 import { counter } from "../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { listStore } from "../sdk/logs/list-store.ts";
-import { failOver, losePrimary, startTwoSites } from "./standby/start.ts";
+import { ANY_SIZES, failOver, losePrimary, startTwoSites } from "./standby/start.ts";
 import { accounts, MACHINES, startBank, stepOf } from "./transactions/accounts.ts";
 import { type ClusterOptions, createCluster, type VirtualClient, type VirtualCluster } from "./virtual-cluster.ts";
 
@@ -74,7 +74,7 @@ for (const [where, perNode] of sampleRows([
   ["in the primary site alone", { site: "west" }],
 ] as const))
   test(`a backup from after a failover is a whole cluster ${where}`, async (t) => {
-    const sites = await startTwoSites(t, { mode: "protection", hasArbiter: false });
+    const sites = await startTwoSites(t, { mode: "protection", sizes: ANY_SIZES, hasArbiter: false });
     losePrimary(sites);
     assert.ok((await failOver(sites, { isForced: true })).isOpen);
     const read = await save(sites.connect(sites.west), sites.cluster);

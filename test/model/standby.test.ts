@@ -247,6 +247,7 @@ testModel("two sites with an arbiter end with one primary, however their failove
   small: false,
   runs: 4,
   quickRuns: 1,
+  sampledRuns: 0,
   layout,
   hasTwins: false,
   start: (run) => new StandbyModel(run),

@@ -91,7 +91,7 @@ function startChanges(run: Run) {
 
 testModel("a change of definition keeps every record, whoever writes or gives up at any of its requests", {
   runs: 0,
-  small: { runs: 20, quickRuns: 1, stepsMax: 12 },
+  small: { runs: 20, quickRuns: 1, sampledRuns: 1, stepsMax: 12 },
   commands: {
     upgrade: [10, levels, fc.tuple(indexes, indexes, indexes), storyWith({})],
     spoilTrial: [4, fc.constantFrom([0, 1, 1], [0, 1, 2]), fc.tuple(indexes, indexes, indexes), spoilt],

@@ -133,7 +133,7 @@ async function startPages(run: Run) {
 
 testModel("pages and their watches show a tenant as it is, whatever happens between two requests", {
   runs: 0,
-  small: { runs: 30, quickRuns: 1, stepsMax: 36 },
+  small: { runs: 30, quickRuns: 1, sampledRuns: 1, stepsMax: 36 },
   commands: {
     change: [20, act],
     transact: [

@@ -468,7 +468,7 @@ testModel("tables and their indexes agree with maps, in transactions and outside
   runs: 1,
   sampledRuns: 0,
   stepsMax: 30,
-  small: { runs: 8, quickRuns: 1 },
+  small: { runs: 8, quickRuns: 1, sampledRuns: 1 },
   // Three nodes cost thrice as much.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],
   commands: COMMANDS,

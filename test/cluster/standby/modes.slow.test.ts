@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { RangeOperator } from "@quorate/cluster";
 import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { startCluster } from "../virtual-cluster.ts";
-import { assertNothingLost, failOver, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
+import { ANY_SIZES, assertNothingLost, failOver, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
 
 /** Returns the voters and the standby replicas of each group, such as "123+456". */
 function layoutOf({ cluster }: TwoSites): string[] {
@@ -58,7 +58,13 @@ test("layouts that cannot work, and commands that would do harm, are refused", a
 });
 
 test("mode availability falls back within 2 s and a few round trips, and no failover follows the cut", async (t) => {
-  const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, rttMs: 80, failoverAfterMs: 3_000 });
+  const sites = await startTwoSites(t, {
+    mode: "availability",
+    sizes: ANY_SIZES,
+    hasArbiter: true,
+    rttMs: 80,
+    failoverAfterMs: 3_000,
+  });
   const { world, east, west } = sites;
   const ledger = await startLoad(sites, east);
   const mend = world.cut(east, west);
@@ -146,7 +152,12 @@ test("mode protection waits for its standby without ending sessions or failing o
 });
 
 test("the loss of the arbiter, or of a link to it, stops nothing", async (t) => {
-  const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, failoverAfterMs: 3_000 });
+  const sites = await startTwoSites(t, {
+    mode: "availability",
+    sizes: ANY_SIZES,
+    hasArbiter: true,
+    failoverAfterMs: 3_000,
+  });
   const { world, east, west, arbiter } = sites;
   const ledger = await startLoad(sites);
   for (const site of [east, west]) {
@@ -168,6 +179,7 @@ test("the loss of the arbiter, or of a link to it, stops nothing", async (t) => 
 test("a primary that reaches neither the standby nor the arbiter acknowledges nothing", async (t) => {
   const sites = await startTwoSites(t, {
     mode: "availability",
+    sizes: ANY_SIZES,
     hasArbiter: true,
     failoverAfterMs: 3_000,
     leaseMs: 1_000,

@@ -3,9 +3,13 @@ import { createLogChecker } from "../../../sim/src/campaign/invariants/log-check
 import { counter, Ledger } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
 import { TwoSites, type TwoSitesOptions } from "../../../sim/src/campaign/scenarios/standby/two-sites.ts";
 import { VirtualWorld } from "../../../sim/src/world/virtual-world.ts";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { closeAfter } from "../virtual-cluster.ts";
 
 export type { TwoSites };
+
+/** For a test of the sites as wholes. Six nodes cost about five times as much as two. */
+export const ANY_SIZES = IS_ABRIDGED ? ([1, 1] as const) : ([3, 3] as const);
 
 /** Starts two sites with a standby that is ready. They end with the test. */
 export function startTwoSites(t: { after(cleanUp: () => void): void }, options: TwoSitesOptions): Promise<TwoSites> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { counter } from "../../../sim/src/campaign/scenarios/standby/ledger.ts";
-import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites } from "./start.ts";
+import { ANY_SIZES, assertNothingLost, failOver, losePrimary, startLoad, startTwoSites } from "./start.ts";
 
 const RTT_MS = 80;
 const WRITERS = 8;
@@ -9,6 +9,7 @@ const WRITERS = 8;
 test("a switchover delays no call by much more than three round trips, and fails none", async (t) => {
   const sites = await startTwoSites(t, {
     mode: "availability",
+    sizes: ANY_SIZES,
     hasArbiter: true,
     groups: 4,
     rttMs: RTT_MS,

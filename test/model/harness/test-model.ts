@@ -41,6 +41,7 @@ interface RunCounts {
   readonly runs: number;
   /** How many of them `npm test` runs. */
   readonly quickRuns: number;
+  /** How many more of them CI runs. The default is a fifth of the rest, rounded up. */
   readonly sampledRuns?: number | undefined;
 }
 
