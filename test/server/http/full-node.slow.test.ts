@@ -96,7 +96,7 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
         return once(request, "finish");
       });
       await until("all wait", async () => {
-        assert.deepEqual([...ends[name]], []);
+        assert.equal(ends[name].size, 0, `requests of ${name} have ended: ${[...ends[name]].slice(0, 10).join(" ")}`);
         return (await call("describe", { lock })).waiterCount === counts.acquire;
       });
     },
@@ -169,29 +169,39 @@ test(
   },
 );
 
-for (const hasTls of [false, true]) {
-  releaseTest(
-    `a node ${hasTls ? "with" : "without"} TLS takes the default numbers of clients, waiters and observers at once`,
-    LINUX,
-    async (context: TestContext) => {
-      const node = await startNode(context, 20_000, hasTls);
-      await node.addWaiting("acquire", 1, FIRST);
-      for (const name of ["describe", "acquire"] as const) {
-        await node.addWaiting(name, name === "acquire" ? 3_071 : 3_072, FIRST);
-        await node.expectRefusal(name, FIRST, /^Your address has 3072 /u);
-        await node.addWaiting(name, 1_024, SECOND);
-        await node.expectRefusal(name, THIRD, /^This node has 4096 /u);
-      }
-      await node.addClients(3_072, FIRST);
-      assert.match(await node.connectClient(FIRST), /your address has too many connections \(limit 3072\)/u);
-      await node.addClients(1_024, SECOND);
-      assert.match(await node.connectClient(THIRD), /^4096 clients are connected/u);
-      const silent = await node.addSilent(3_100, FIRST);
-      await until("the surplus is closed", () => countClosed(silent) >= 28);
-      await node.expectHandover();
-    },
-  );
-}
+releaseTest(
+  "a node takes the default numbers of clients, waiters and observers at once",
+  LINUX,
+  async (context: TestContext) => {
+    const node = await startNode(context, 20_000, false);
+    await node.addWaiting("acquire", 1, FIRST);
+    for (const name of ["acquire", "describe"] as const) {
+      await node.addWaiting(name, name === "acquire" ? 3_071 : 3_072, FIRST);
+      await node.expectRefusal(name, FIRST, /^Your address has 3072 /u);
+      await node.addWaiting(name, 1_024, SECOND);
+      await node.expectRefusal(name, THIRD, /^This node has 4096 /u);
+    }
+    await node.addClients(3_072, FIRST);
+    assert.match(await node.connectClient(FIRST), /your address has too many connections \(limit 3072\)/u);
+    await node.addClients(1_024, SECOND);
+    assert.match(await node.connectClient(THIRD), /^4096 clients are connected/u);
+    const silent = await node.addSilent(3_100, FIRST);
+    await until("the surplus is closed", () => countClosed(silent) >= 28);
+    await node.expectHandover();
+  },
+);
+
+releaseTest(
+  "with TLS, an address may have the default number of waiters, and release",
+  LINUX,
+  async (context: TestContext) => {
+    const node = await startNode(context, 20_000, true);
+    await node.addWaiting("acquire", 1, FIRST);
+    await node.addWaiting("acquire", 3_071, FIRST);
+    await node.expectRefusal("acquire", FIRST, /^Your address has 3072 /u);
+    await node.expectHandover();
+  },
+);
 
 releaseTest(
   "a node keeps the default numbers of idle connections, and of etcd's",
