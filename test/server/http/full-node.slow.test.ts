@@ -23,6 +23,8 @@ const [lock, ttlMs, waitMs] = ["full", 3_600_000, 300_000];
 const [FIRST, SECOND, THIRD] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 /** How many connections a test opens at once. */
 const BATCH = 8;
+/** By how many connections a test may be ahead of its node. */
+const PACE = 8 * BATCH;
 const LINUX = { skip: process.platform !== "linux" && "only Linux reports the limit on open files" };
 
 async function writeCertificates(folder: string): Promise<object> {
@@ -63,6 +65,14 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
   const fieldsOf = { acquire: { lock, ttlMs, waitMs }, describe: { lock, knownToken: holder.token, waitMs } };
   const clients: WebSocket[] = [];
 
+  const inBatches = async (count: number, open: () => Promise<unknown>, { isPaced = false } = {}): Promise<void> => {
+    for (let done = 0; done < count; done += BATCH) {
+      await Promise.all(Array.from({ length: Math.min(BATCH, count - done) }, open));
+      // The system completes connections that the node has not accepted yet. A reply shows that the node has caught up.
+      if (isPaced && done % PACE === 0) await call("describe", { lock });
+    }
+  };
+
   /** Resolves with "" once the node has greeted the client, or with the reason of its refusal. */
   const connectClient = (localAddress: string): Promise<string> => {
     const socket = new WebSocket(`${endpoint}/client`, ["quorate.v1"], { ...tls, localAddress });
@@ -76,7 +86,7 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
       socket.on("close", (_code, reason) => resolve(reason.toString() || "cut off")).on("error", reject);
     });
   };
-  cleanup.use(setInterval(() => clients.forEach((socket) => socket.ping()), 4_000));
+  cleanup.use(setInterval(() => clients.forEach((socket) => socket.ping()), 10_000));
 
   return {
     endpoint,
@@ -87,14 +97,18 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
       await inBatches(count, async () => assert.equal(await connectClient(localAddress), ""));
     },
     async addWaiting(name: "acquire" | "describe", count: number, localAddress: string): Promise<void> {
-      await inBatches(count, () => {
-        const number = ++counts[name];
-        const request = begin(endpoint, name, fieldsOf[name], { ...tls, localAddress });
-        cleanup.defer(() => request.destroy());
-        request.on("response", (response) => ends[name].set(number, response.resume().statusCode));
-        request.on("error", (error: NodeJS.ErrnoException) => ends[name].set(number, error.code));
-        return once(request, "finish");
-      });
+      await inBatches(
+        count,
+        () => {
+          const number = ++counts[name];
+          const request = begin(endpoint, name, fieldsOf[name], { ...tls, localAddress });
+          cleanup.defer(() => request.destroy());
+          request.on("response", (response) => ends[name].set(number, response.resume().statusCode));
+          request.on("error", (error: NodeJS.ErrnoException) => ends[name].set(number, error.code));
+          return once(request, "finish");
+        },
+        { isPaced: true },
+      );
       await until("all wait", async () => {
         assert.equal(ends[name].size, 0, `requests of ${name} have ended: ${[...ends[name]].slice(0, 10).join(" ")}`);
         return (await call("describe", { lock })).waiterCount === counts.acquire;
@@ -102,11 +116,15 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
     },
     async addSilent(count: number, localAddress: string): Promise<Socket[]> {
       const sockets: Socket[] = [];
-      await inBatches(count, () => {
-        const socket = connectTcp({ port, host: FIRST, localAddress }).on("error", () => undefined);
-        sockets.push(cleanup.adopt(socket.resume(), () => socket.destroy()));
-        return once(socket, "connect");
-      });
+      await inBatches(
+        count,
+        () => {
+          const socket = connectTcp({ port, host: FIRST, localAddress }).on("error", () => undefined);
+          sockets.push(cleanup.adopt(socket.resume(), () => socket.destroy()));
+          return once(socket, "connect");
+        },
+        { isPaced: true },
+      );
       return sockets;
     },
     /** Opens connections that stay open after one request. */
@@ -137,11 +155,6 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
       assert.ok(clients.every(({ readyState }) => readyState === WebSocket.OPEN));
     },
   };
-}
-
-async function inBatches(count: number, open: () => Promise<unknown>): Promise<void> {
-  for (let done = 0; done < count; done += BATCH)
-    await Promise.all(Array.from({ length: Math.min(BATCH, count - done) }, open));
 }
 
 function countClosed(sockets: readonly Socket[]): number {
