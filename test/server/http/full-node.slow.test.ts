@@ -20,7 +20,9 @@ import { until } from "../embedded-cluster.ts";
 import { begin, type OperationName, send, succeed } from "./lock-requests.ts";
 
 const [lock, ttlMs, waitMs] = ["full", 3_600_000, 300_000];
-const [FIRST, SECOND, THIRD] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
+const HOST = "127.0.0.1";
+/** The addresses of callers. Taking thousands of ports of `HOST` would leave too few to other tests. */
+const [FIRST, SECOND, THIRD] = ["127.0.4.1", "127.0.4.2", "127.0.4.3"];
 /** How many connections a test opens at once. */
 const BATCH = 8;
 /** By how many connections a test may be ahead of its node. */
@@ -30,7 +32,7 @@ const LINUX = { skip: process.platform !== "linux" && "only Linux reports the li
 async function writeCertificates(folder: string): Promise<object> {
   const authority = await makeAuthority("c");
   const uri = formatOwnerUri("c", { node: 1 });
-  const { cert, key } = await makeCertificate(authority, { name: "node-1", uri, hosts: [FIRST], days: 1 });
+  const { cert, key } = await makeCertificate(authority, { name: "node-1", uri, hosts: [HOST], days: 1 });
   for (const [file, text] of Object.entries({ "ca.crt": authority.cert, "tls.crt": cert, "tls.key": key }))
     writeFileSync(join(folder, file), text, { mode: 0o600 });
   return { secureContext: createSecureContext({ ca: authority.cert, cert, key }) };
@@ -41,8 +43,8 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
   const folder = mkdtempSync(join(tmpdir(), "quorate-full-node-"));
   const tls = hasTls ? await writeCertificates(folder) : {};
   const [port, etcdPort] = (await freePorts(2)) as [number, number];
-  const serve = [BIN, "serve", "--cluster=c", "--id=1", `--data=${folder}/data`, `--peers=1=${FIRST}:${port}`];
-  serve.push(hasTls ? `--tls=${folder}` : `--etcd=${FIRST}:${etcdPort}`);
+  const serve = [BIN, "serve", "--cluster=c", "--id=1", `--data=${folder}/data`, `--peers=1=${HOST}:${port}`];
+  serve.push(hasTls ? `--tls=${folder}` : `--etcd=${HOST}:${etcdPort}`);
   const child = spawn("sh", ["-c", `ulimit -n ${files} && exec "$@"`, "sh", process.execPath, ...serve]);
   const cleanup = new DisposableStack();
   const exited = once(child, "exit");
@@ -56,8 +58,9 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
   child.stderr.on("data", (text) => (log += text));
   await Promise.race([once(child.stdout, "data"), exited.then(() => assert.fail(`the node did not start: ${log}`))]);
   child.stdout.resume();
-  const endpoint = `${hasTls ? "wss" : "ws"}://${FIRST}:${port}`;
-  const call = (name: OperationName, fields: object) => succeed(endpoint, name, fields, tls);
+  const endpoint = `${hasTls ? "wss" : "ws"}://${HOST}:${port}`;
+  const call = (name: OperationName, fields: object) =>
+    succeed(endpoint, name, fields, { ...tls, localAddress: FIRST });
   const holder = await call("acquire", { lock, ttlMs });
   /** The status or error code with which each waiting request has ended, by its number. */
   const ends = { acquire: new Map<number, unknown>(), describe: new Map<number, unknown>() };
@@ -119,7 +122,7 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
       await inBatches(
         count,
         () => {
-          const socket = connectTcp({ port, host: FIRST, localAddress }).on("error", () => undefined);
+          const socket = connectTcp({ port, host: HOST, localAddress }).on("error", () => undefined);
           sockets.push(cleanup.adopt(socket.resume(), () => socket.destroy()));
           return once(socket, "connect");
         },
@@ -131,7 +134,7 @@ async function startNode(context: TestContext, files: number, hasTls: boolean) {
     async addIdle(count: number, localAddress: string, to = { port, line: "GET /livez" }): Promise<Socket[]> {
       const sockets: Socket[] = [];
       await inBatches(count, async () => {
-        const socket = connectTcp({ port: to.port, host: FIRST, localAddress }).on("error", () => undefined);
+        const socket = connectTcp({ port: to.port, host: HOST, localAddress }).on("error", () => undefined);
         sockets.push(cleanup.adopt(socket, () => socket.destroy()));
         socket.write(`${to.line} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n`);
         assert.match(String(await once(socket, "data")), /^HTTP\/1\.1 200/u);
@@ -211,6 +214,7 @@ releaseTest(
     const node = await startNode(context, 20_000, true);
     await node.addWaiting("acquire", 1, FIRST);
     await node.addWaiting("acquire", 3_071, FIRST);
+    await node.addWaiting("describe", 1, FIRST);
     await node.expectRefusal("acquire", FIRST, /^Your address has 3072 /u);
     await node.expectHandover();
   },
@@ -230,7 +234,7 @@ releaseTest(
     const [silent] = await node.addSilent(1, THIRD);
     const etcd = { port: node.etcdPort, line: "POST http://localhost/v3/cluster/member/list" };
     const askEtcd = async (localAddress: string): Promise<number | undefined> => {
-      const options = { host: FIRST, port: etcd.port, method: "POST", path: "/v3/cluster/member/list", agent: false };
+      const options = { host: HOST, port: etcd.port, method: "POST", path: "/v3/cluster/member/list", agent: false };
       const [response] = (await once(httpRequest({ ...options, localAddress }).end(), "response")) as [IncomingMessage];
       return response.resume().statusCode;
     };
