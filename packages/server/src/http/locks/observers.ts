@@ -16,16 +16,10 @@ import { type Clock, onAbort, QuorateError } from "@quorate/base";
 import { election } from "@quorate/lock";
 import type { Quorate } from "@quorate/sdk";
 import { type Description, readDescription } from "./description.ts";
-import { CALL_OPTIONS } from "./operation.ts";
+import { CALL_OPTIONS, type ObserveOptions } from "./operation.ts";
 
 /** The pause between two checks that this node still has a quorum. One check serves all locks. */
 const QUORUM_CHECK_MS = 2_000;
-
-export interface ObserveOptions {
-  readonly knownToken: number;
-  readonly waitMs: number;
-  readonly signal: AbortSignal;
-}
 
 interface Observer {
   readonly knownToken: number;

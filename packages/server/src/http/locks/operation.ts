@@ -2,7 +2,6 @@
 import type { argument } from "@quorate/base";
 import type { Quorate } from "@quorate/sdk";
 import { checkFields } from "./check-fields.ts";
-import type { LockObservers } from "./observers.ts";
 
 /** For how long a request that does not wait for a lock waits for the cluster. That covers several elections. */
 export const ANSWER_MS = 5_000;
@@ -10,13 +9,20 @@ export const WAIT_MS_MAX = 300_000;
 export const CALL_OPTIONS: { readonly timeoutMs: number } = { timeoutMs: ANSWER_MS };
 export const REPEAT = "Repeat the request, best at another node.";
 
+export interface ObserveOptions {
+  readonly knownToken: number;
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+}
+
 export interface CallContext {
   readonly defaultOwner: string;
   /** Empty if the caller has no token. */
   readonly tokenName: string;
   /** Ends the wait for a lock. Only a call that waits has it. */
   readonly signal: AbortSignal | undefined;
-  readonly observers: LockObservers;
+  /** See `LockObservers`. */
+  readonly observers: { observe(quorate: Quorate, lock: string, options: ObserveOptions): Promise<object> };
 }
 
 export interface CallResult {
