@@ -25,6 +25,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { build } from "esbuild";
+import { GO_SETTINGS } from "./go-settings.ts";
 import { limitMs } from "./real-time.ts";
 import { bundle } from "./runner/bundle.ts";
 import type { Order } from "./runner/execute.ts";
@@ -116,8 +117,7 @@ delete process.env["NODE_EXTRA_CA_CERTS"];
 
 // The many short processes that tests start share their compiled code.
 const environmentOfTests = { NODE_COMPILE_CACHE: join(ROOT, "node_modules", ".cache", "compiled"), ...process.env };
-// tsc and esbuild are written in Go, and would spend much of their time collecting garbage.
-process.env["GOGC"] ??= "400";
+Object.assign(process.env, { ...GO_SETTINGS, ...process.env });
 
 const needsBuild = files.some((file) => !isUnitTest(file) || /from "quorate\b/u.test(readFileSync(file, "utf8")));
 if (needsBuild && !flags["no-build"]) runScript("dist");

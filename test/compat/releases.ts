@@ -15,6 +15,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type * as Library from "quorate";
+import { GO_SETTINGS } from "../go-settings.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -107,6 +108,7 @@ export function buildRelease(commit: Commit): string {
   try {
     execFileSync("git", ["archive", "--output", join(unfinished, "source.tar"), commit], { cwd: ROOT });
     execFileSync("tar", ["-xf", "source.tar"], { cwd: unfinished });
+    if (commit === LAST_RELEASE) reduceToBuild(unfinished);
     npm(unfinished, "ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund");
     npm(unfinished, "run", BUILDS[commit].script);
     // Another process may have built the same release meanwhile.
@@ -117,8 +119,28 @@ export function buildRelease(commit: Commit): string {
   return folder;
 }
 
+const BUILD_TOOL = /^(?:@types\/.*|esbuild|oxc-parser|rolldown.*|tsx|typescript|uplot)$/u;
+
+/**
+ * Removes the libraries of the tests, and the check of the types, from the manifest in `folder`. They would take most of
+ * the time, which each CI run pays, and they do not change the output.
+ */
+function reduceToBuild(folder: string): void {
+  const file = join(folder, "package.json");
+  const manifest = JSON.parse(readFileSync(file, "utf8"));
+  const tools = Object.entries(manifest.devDependencies).filter(([name]) => BUILD_TOOL.test(name));
+  manifest.devDependencies = Object.fromEntries(tools);
+  manifest.scripts.dist = manifest.scripts.dist.replace("tsc -b", "tsc -b --noCheck");
+  writeFileSync(file, JSON.stringify(manifest));
+}
+
 function npm(cwd: string, ...args: readonly string[]): void {
-  const env = { NODE_EXTRA_CA_CERTS: process.env["REGISTRY_CA_CERTS"], ...process.env, NODE_OPTIONS: "" };
+  const env = {
+    NODE_EXTRA_CA_CERTS: process.env["REGISTRY_CA_CERTS"],
+    ...GO_SETTINGS,
+    ...process.env,
+    NODE_OPTIONS: "",
+  };
   const { status, stdout, stderr } = spawnSync("npm", args, { cwd, env, encoding: "utf8" });
   assert.equal(status, 0, `npm ${args.join(" ")}\n${stdout}${stderr}`);
 }

@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
+import { GO_SETTINGS } from "../go-settings.ts";
 
 /**
  * The npm scripts to run. The lists run side by side, and the scripts of a list one after the other.
@@ -11,7 +12,8 @@ const SCRIPTS = [["format:check"], ["lint", "typecheck", "knip", "publint"]] as 
 
 /** Runs an npm script, then prints its output. Returns whether it was successful. */
 async function run(script: string): Promise<boolean> {
-  const child = spawn("npm", ["run", "--silent", script], { stdio: ["ignore", "pipe", "pipe"] });
+  const env = { ...GO_SETTINGS, ...process.env };
+  const child = spawn("npm", ["run", "--silent", script], { env, stdio: ["ignore", "pipe", "pipe"] });
   const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
   process.stdout.write(stdout);
   process.stderr.write(stderr);
