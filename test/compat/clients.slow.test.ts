@@ -30,7 +30,7 @@ async function compare(t: TestContext, Client, commands: Commands, length: numbe
   const answersOf = async (library) => {
     await using cluster = await startTestCluster({ app, nodes: 1, groups: 2 });
     await using q = library.connect(cluster.endpoints);
-    const client = new Client(library, q);
+    const client = new Client(q, library);
     const answers = [];
     for (const { name, parameters } of steps) answers.push(await client[name](...parameters).catch(describeError));
     return answers;

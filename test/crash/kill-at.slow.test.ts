@@ -8,7 +8,7 @@ import { after, before, describe, test } from "node:test";
 import { checkByRevision } from "@quorate/check";
 import { connect, startTestCluster, type TestCluster } from "quorate";
 
-import { releaseTest } from "../abridged.ts";
+import { IS_ABRIDGED, releaseTest } from "../abridged.ts";
 import { until } from "../../bench/sites/local-sites.ts";
 import { BIN, quorate } from "../quorate/command.ts";
 import { limitMs } from "../real-time.ts";
@@ -188,15 +188,16 @@ describe("a process that is killed at the worst moment, under load", () => {
   );
 
   test("after all of it every acknowledged write is in every replica, and the history is linearizable", async () => {
-    // In an abridged run, the load is still running, and a slow disk may have taken few writes so far.
-    await until("enough writes", async () => load.acknowledgedMs.length > 1_000);
+    const hasEnoughWrites = async (): Promise<boolean> => load.acknowledgedMs.length > 1_000;
+    // With fewer kills, a slow disk may have taken few writes so far. The wait fails if they do not come.
+    if (IS_ABRIDGED) await until("more than 1,000 acknowledged writes", hasEnoughWrites);
+    else assert.ok(await hasEnoughWrites(), `${load.acknowledgedMs.length} writes`);
     await load.stop();
     assert.notEqual(await caughtUp(cluster, performance.now() + SETTLE_MS), 0, "the replicas did not catch up");
     const complaints: string[] = [];
     assert.equal(await lostWrites(cluster, load.operations, complaints), 0);
     assert.deepEqual(complaints, []);
     assert.equal(checkByRevision(load.operations).verdict, "linearizable");
-    assert.ok(load.acknowledgedMs.length > 1_000, `${load.acknowledgedMs.length} writes`);
     const verified = await Promise.all(
       cluster.nodes.map(async (node) => {
         await cluster.kill(node);

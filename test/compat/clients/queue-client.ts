@@ -13,7 +13,7 @@ export class QueueClient {
   /** What the handlers will do, by the number of the job. */
   readonly #plans: string[][] = [];
 
-  constructor(library, q) {
+  constructor(q, library) {
     this.#library = library;
     this.#q = q;
   }

@@ -19,7 +19,7 @@ export class TableClient {
   readonly #q;
   #stamp = 0;
 
-  constructor(_library, q) {
+  constructor(q) {
     this.#q = q;
   }
 
