@@ -1,12 +1,19 @@
 import { spawnSync } from "node:child_process";
+import { IS_ABRIDGED } from "../abridged.ts";
 
-/** The browser that tests use: Debian's `chromium`, or the one that `QUORATE_CHROMIUM` names. */
-const program = process.env["QUORATE_CHROMIUM"] ?? "chromium";
+/** Returns the full path of a program; empty if there is none. */
+function findProgram(name: string): string {
+  return spawnSync("sh", ["-c", 'command -v "$0"', name], { encoding: "utf8" }).stdout.trim();
+}
+
+/** The shell has the engine of Chromium without its user interface, and starts and opens a page in half the CPU time. */
+const SHELL = "chromium-headless-shell";
+
+/** The browser that tests use: one of Debian's, or the one that `QUORATE_CHROMIUM` names. */
+const program = process.env["QUORATE_CHROMIUM"] ?? (IS_ABRIDGED && findProgram(SHELL) !== "" ? SHELL : "chromium");
 
 /** The full path of the browser; empty if there is none. */
-export const browserPath: string = spawnSync("sh", ["-c", 'command -v "$0"', program], {
-  encoding: "utf8",
-}).stdout.trim();
+export const browserPath: string = findProgram(program);
 
 /** Why tests with a browser are skipped; false if they are not. */
 export const skipWithoutBrowser: string | false =

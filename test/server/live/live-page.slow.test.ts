@@ -10,7 +10,7 @@ import { type Browser, chromium, type Page } from "playwright-core";
 import { connect, createNode, freePorts, operation, type Quorate } from "quorate";
 import { readNode } from "../../../packages/server/page/observed.ts";
 import { hashOf, newToken } from "../../../packages/server/src/security/tokens.ts";
-import { releaseTest, sampleRows } from "../../abridged.ts";
+import { IS_ABRIDGED, releaseTest, sampleRows } from "../../abridged.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { quorate, type Up, up } from "../../quorate/command.ts";
 import { rooms } from "../../quorate/rooms-machine.ts";
@@ -72,8 +72,9 @@ async function openPageOf(node: number, options: Parameters<Browser["newPage"]>[
 const verdict = (page: Page, words: string): Promise<void> =>
   page.locator("#verdict", { hasText: words }).waitFor({ timeout: limitMs(60_000) });
 
+/** No test reads the picture, so an abridged run takes none. */
 async function photograph(page: Page, name: string): Promise<void> {
-  await page.screenshot({ path: join(pictures, `${name}.png`), fullPage: true });
+  if (!IS_ABRIDGED) await page.screenshot({ path: join(pictures, `${name}.png`), fullPage: true });
 }
 
 async function shows(page: Page, selector: string, hasText: string | RegExp): Promise<void> {
@@ -222,7 +223,7 @@ test("the lock of a tab comes first among many, and holders can be read in a nar
   await shows(page, "#keys", "more than three characters");
   for (const width of [375, 730, 1280]) {
     await page.setViewportSize({ width, height: 900 });
-    await page.screenshot({ path: join(pictures, `state-${width}.png`), fullPage: true });
+    await photograph(page, `state-${width}`);
     const clipped = `[...document.querySelectorAll("html, section, :is(#keys, #locks, #sessions, #entries) *")]
       .filter((each) => each.scrollWidth > each.clientWidth).map((each) => each.outerHTML.slice(0, 100))`;
     assert.deepEqual(await page.evaluate(clipped), [], `at ${width} pixels`);
@@ -284,40 +285,44 @@ test("a double click on Restart restarts once, and no button moves", { skip }, a
   }
 });
 
-test("in an outage, the page advises a thaw, a write reports its fate, and one writer remains", { skip }, async () => {
-  const page = await openPage();
-  await page.click("#traffic");
-  await awaitTraffic(1);
-  const [leader, , follower] = await findRoles(page);
-  const frozen = [leader, follower].sort((one, other) => one - other);
-  for (const node of frozen) await page.click(buttonOf(node, "freeze"));
-  await shows(page, "#advice", `Thaw node ${frozen.join(" or ")}; nothing is lost`);
-  for (let clicks = 0; clicks < 6; clicks++) await page.click("#traffic");
+releaseTest(
+  "in an outage, the page advises a thaw, a write reports its fate, and one writer remains",
+  { skip },
+  async () => {
+    const page = await openPage();
+    await page.click("#traffic");
+    await awaitTraffic(1);
+    const [leader, , follower] = await findRoles(page);
+    const frozen = [leader, follower].sort((one, other) => one - other);
+    for (const node of frozen) await page.click(buttonOf(node, "freeze"));
+    await shows(page, "#advice", `Thaw node ${frozen.join(" or ")}; nothing is lost`);
+    for (let clicks = 0; clicks < 6; clicks++) await page.click("#traffic");
 
-  await page.click("#write button");
-  assert.equal(await page.textContent("#write-message"), "Writing …");
-  await shows(page, "#write-message", /^The cluster did not answer in time\. (Nothing has changed|It may still)/u);
-  const [button, message] = [
-    await page.locator("#write").boundingBox(),
-    await page.locator("#write-message").boundingBox(),
-  ];
-  assert.ok(Math.abs(message!.y - button!.y) < 50, "the error is beside its button");
-  await shows(page, "#traffic-message", "did not answer in time");
-  await shows(page, "#keys-note", "No node leads. This is what node");
-  await page.screenshot({ path: join(pictures, "outage.png"), fullPage: true });
+    await page.click("#write button");
+    assert.equal(await page.textContent("#write-message"), "Writing …");
+    await shows(page, "#write-message", /^The cluster did not answer in time\. (Nothing has changed|It may still)/u);
+    const [button, message] = [
+      await page.locator("#write").boundingBox(),
+      await page.locator("#write-message").boundingBox(),
+    ];
+    assert.ok(Math.abs(message!.y - button!.y) < 50, "the error is beside its button");
+    await shows(page, "#traffic-message", "did not answer in time");
+    await shows(page, "#keys-note", "No node leads. This is what node");
+    await photograph(page, "outage");
 
-  for (const node of frozen) await page.click(buttonOf(node, "resume"));
-  await shows(page, "#traffic-message", /^Writing …$/u);
-  await awaitTraffic(10);
-  // A writer pauses for 40 ms after each write. A slow machine only lowers the rate.
-  const [beganMs, countBefore] = [performance.now(), await countTraffic()];
-  await awaitTraffic(40);
-  const writes = (await countTraffic()) - countBefore;
-  assert.ok(writes <= 2 + (performance.now() - beganMs) / 39, `${writes} writes are too many for one writer`);
-  assert.match((await page.textContent("#write-message"))!, /did not answer/u, "other writes leave the error alone");
-  await page.click("#write button");
-  await shows(page, "#write-message", "Written at revision");
-});
+    for (const node of frozen) await page.click(buttonOf(node, "resume"));
+    await shows(page, "#traffic-message", /^Writing …$/u);
+    await awaitTraffic(10);
+    // A writer pauses for 40 ms after each write. A slow machine only lowers the rate.
+    const [beganMs, countBefore] = [performance.now(), await countTraffic()];
+    await awaitTraffic(40);
+    const writes = (await countTraffic()) - countBefore;
+    assert.ok(writes <= 2 + (performance.now() - beganMs) / 39, `${writes} writes are too many for one writer`);
+    assert.match((await page.textContent("#write-message"))!, /did not answer/u, "other writes leave the error alone");
+    await page.click("#write button");
+    await shows(page, "#write-message", "Written at revision");
+  },
+);
 
 releaseTest("under load, a thawed leader becomes up to date and stays so", { skip }, async () => {
   const page = await openPage();

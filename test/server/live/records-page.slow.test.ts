@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 import { connect, room, startTestCluster, table, typed } from "quorate";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { limitMs } from "../../real-time.ts";
@@ -122,7 +123,7 @@ test("the live page shows an application first, and pages through records", { sk
     mkdirSync(pictures, { recursive: true });
     for (const width of [1180, 390]) {
       await page.setViewportSize({ width, height: 900 });
-      await page.screenshot({ path: join(pictures, `records-${width}.png`), fullPage: true });
+      if (!IS_ABRIDGED) await page.screenshot({ path: join(pictures, `records-${width}.png`), fullPage: true });
       const overflowing = `[...document.querySelectorAll("html, section, h2, form, .lock, #app-section :is(td, button)")]
         .filter((each) => each.scrollWidth > each.clientWidth).map((each) => each.outerHTML.slice(0, 100))`;
       assert.deepEqual(await page.evaluate(overflowing), []);
