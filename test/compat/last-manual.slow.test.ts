@@ -7,10 +7,12 @@ import { Project } from "./manuals/project.ts";
 import { LAST_RELEASE, withoutHistory } from "./releases.ts";
 
 /**
- * `test/docs` runs all examples on these pages of this checkout, and checks what they print. The examples of a line
- * depend on what the others of that line store, and on nothing else.
+ * Other tests run the examples on these pages of this checkout, in each run or before a release, and check what they
+ * print. The examples of a line depend on what the others of that line store, and on nothing else.
  */
-const PAGES_OF_DOCS_TESTS = [
+const PAGES_OF_OTHER_TESTS = [
+  ["README"],
+  ["guide/actors"],
   ["guide/applications", "guide/deploys", "guide/effects", "guide/queues", "guide/tables", "guide/transactions"],
   ["guide/changing-your-machine"],
   ["guide/client", "guide/keys", "guide/locks", "reference/locks"],
@@ -27,6 +29,7 @@ const PAGES_OF_DOCS_TESTS = [
   ["guide/once-per"],
   ["guide/processes"],
   ["guide/rate-limiter"],
+  ["guide/registers"],
   ["guide/service-discovery"],
   ["guide/simulate"],
   ["guide/simulated-files"],
@@ -48,13 +51,19 @@ function pageOf({ name }: Program): string {
   return name.split(" ")[0]!;
 }
 
-/** Returns the pages of the last release whose examples `test/docs` runs, because they have not changed since. */
-function findPagesOfDocsTests(released: readonly Program[]): readonly string[] {
+/** The examples on the other pages of the API repeat those of the guides, and `test/docs` compiles them all. */
+const CORE_API_PAGES = ["reference/api/keys", "reference/api/lite", "reference/api/locks", "reference/api/machines"];
+
+/** Returns the pages of the last release that an abridged run leaves out. A page whose examples have changed always runs. */
+function findRepeatedPages(released: readonly Program[]): readonly string[] {
   const present = readPrograms(null);
   const examplesOn = (page: string, programs: readonly Program[]): string =>
     JSON.stringify(programs.filter((each) => pageOf(each) === page).map((each) => [identify(each), each.prints]));
   const isUnchanged = (page: string): boolean => examplesOn(page, released) === examplesOn(page, present);
-  return PAGES_OF_DOCS_TESTS.filter((pages) => pages.every(isUnchanged)).flat();
+  const apiPages = [...new Set(released.map(pageOf))].filter(
+    (page) => page.startsWith("reference/api/") && !CORE_API_PAGES.includes(page),
+  );
+  return [...PAGES_OF_OTHER_TESTS.filter((pages) => pages.every(isUnchanged)).flat(), ...apiPages.filter(isUnchanged)];
 }
 
 test(
@@ -62,7 +71,7 @@ test(
   { skip: withoutHistory(LAST_RELEASE) },
   async (t) => {
     const programs = readPrograms(LAST_RELEASE);
-    const skippedPages = IS_ABRIDGED ? findPagesOfDocsTests(programs) : [];
+    const skippedPages = IS_ABRIDGED ? findRepeatedPages(programs) : [];
     const named = Object.keys(EXPECTATIONS).map(
       (name) => programs.find((program) => program.name === name) ?? assert.fail(`there is no example ${name}`),
     );

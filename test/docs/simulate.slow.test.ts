@@ -28,7 +28,7 @@ test("the guide's bug is found, and its amount shrinks to one cent", async () =>
   assert.match(report, /^U1 in seed \d+: the accounts hold -1 together\n.* draws 1 .*\n.*ann", -1.*\n.*\n$/u);
 });
 
-test("the guide's transaction mends that bug", async () => {
+releaseTest("the guide's transaction mends that bug", async () => {
   await using folder = exampleFolder();
   const [, transaction] = /```ts ignore\n(.*?)```/su.exec(readFileSync(join(root, "docs/guide/simulate.md"), "utf8"))!;
   const mended = examplesOf("guide/simulate.md")[0]!
@@ -40,7 +40,7 @@ test("the guide's transaction mends that bug", async () => {
   assert.match(stderr, /no failure in 4 runs.*unknown outcomes: [1-9]/su);
 });
 
-test("the guide's scripted pause loses the lock", async () => {
+releaseTest("the guide's scripted pause loses the lock", async () => {
   await using folder = exampleFolder();
   const { code, stderr } = await runExample(folder.path, examplesOf("guide/simulate.md")[1]!, []);
   assert.equal(code, 0, stderr);

@@ -12,7 +12,7 @@ const FOLDER = fileURLToPath(new URL("../../examples/checkout/", import.meta.url
 const start = (file: string, env: NodeJS.ProcessEnv) =>
   spawn(process.execPath, [file], { cwd: FOLDER, env: { ...process.env, NODE_TEST_CONTEXT: undefined, ...env } });
 
-test("the checkout's test finds the double charge", async () => {
+releaseTest("the checkout's test finds the double charge", async () => {
   const { stdout, stderr } = await finished(start("checkout.test.mjs", {}));
   assert.match(stdout, /(order\d+) is charged twice(?:[^]*→ payments: POST \/charge \1, 200){2}/u, stdout + stderr);
 });

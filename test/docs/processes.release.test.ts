@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { releaseTest } from "../abridged.ts";
 import { exampleFolder, examplesOf, reportOf, runExample } from "./run-examples.ts";
 
 const EXAMPLES = examplesOf("guide/processes.md");
@@ -27,7 +26,7 @@ test("the manual's host of the engine holds", async () => {
   assert.match(stderr, /^simulate: no failure in 4 runs/u);
 });
 
-releaseTest("the manual's host of the engine fails if it forgets its writes", async () => {
+test("the manual's host of the engine fails if it forgets its writes", async () => {
   await using folder = exampleFolder();
   writeFileSync(join(folder.path, "host.ts"), HOST);
   const forgetful = OF_HOST.replace("await disk.read()", "[]").replace("nodes: 0,", "nodes: 0, shrinkSeconds: 0,");

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, freePorts } from "quorate";
-import { sampleRows } from "../abridged.ts";
 import { BIN, finished, quorate } from "../quorate/command.ts";
 import { limitMs, limitText } from "../real-time.ts";
 
@@ -84,11 +83,11 @@ test("the runbook survives the death of the primary under load, and fails back",
   for (let tries = 0; tries < 5 && (await run(setUp, ...first)).code !== 0; tries++) await delay(1_000);
   await succeed(setUp, ...first);
 
-  for (const [mode, lost, next] of sampleRows([
+  for (const [mode, lost, next] of [
     ["protection", "east", "west"],
     ["availability", "west", "east"],
     ["performance", "east", "west"],
-  ] as const)) {
+  ] as const) {
     // A loss then has keyed groups to repair.
     if (mode === "performance") await client.keyspace("orders").put("old", "1", { timeoutMs: limitMs(60_000) });
     await succeed("site set", "--mode", mode, ...(mode === "availability" ? ["--failover-after", "5s"] : []));
