@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 
+import { SMALL_UP } from "../quorate/small-up.ts";
 import { encodeIdentity } from "../../packages/log/src/host/identity.ts";
 import { connect, freePorts, startTestCluster } from "quorate";
 
@@ -116,7 +117,8 @@ describe("commands on a running cluster", () => {
   });
 
   test("after `npm start` in a clone, the hints name a command that the clone has", async (t) => {
-    const args = [BIN, "up", "--ports", (await freePorts(3)).join(), "--data", join(data, "clone")];
+    const clonePorts = await freePorts(SMALL_UP.nodes);
+    const args = [BIN, "up", "--ports", clonePorts.join(), "--data", join(data, "clone"), ...SMALL_UP.flags];
     const started = spawn(process.execPath, args, {
       env: { ...process.env, npm_package_name: "quorate", npm_lifecycle_event: "start" },
     });

@@ -110,8 +110,8 @@ async function assertIndexesMatch(ports: readonly number[]): Promise<void> {
   assert.match(await run("verify"), /^keyspace +table\.invoices /mu);
 }
 
-/** A rescue reads the data folders and restores a snapshot, which other tests do for each release. */
-const RESCUED = sampleRows(RELEASES, RELEASES.length - 1);
+/** A rescue and a restart repeat what other tests do for each release, so an abridged run has the first and the last. */
+const SAMPLED = sampleRows(RELEASES, RELEASES.length - 1);
 const BOTH_PHASES = ["early", "late"];
 
 for (const commit of RELEASES) {
@@ -136,7 +136,8 @@ for (const commit of RELEASES) {
     });
   }
 
-  test(`the data folders of release ${commit} open whole, the replicas agree, and new writes survive a restart`, async (t) => {
+  const sequel = SAMPLED.includes(commit) ? "new writes survive a restart" : "they take new writes";
+  test(`the data folders of release ${commit} open whole, the replicas agree, and ${sequel}`, async (t) => {
     const { folder, late, rows, leases } = unpack(t, commit);
     const ports = await freePorts(3);
     await withNodes(commit, "fixture", folder, ports, async (client, nodes) => {
@@ -160,6 +161,7 @@ for (const commit of RELEASES) {
       );
       assert.equal(new Set(states.map((state) => JSON.stringify(state))).size, 1);
     });
+    if (!SAMPLED.includes(commit)) return;
     await withNodes(commit, "fixture", folder, ports, async (client) => {
       assert.equal((await client.kv.get("count"))?.text, "17");
     });
@@ -169,7 +171,7 @@ for (const commit of RELEASES) {
     await assertRestores(unpack(t, commit), "early.snap", ["early"]);
   });
 
-  if (!RESCUED.includes(commit)) continue;
+  if (!SAMPLED.includes(commit)) continue;
 
   test(`the stopped nodes of release ${commit} are rescued into a new cluster`, async (t) => {
     const fixture = unpack(t, commit);

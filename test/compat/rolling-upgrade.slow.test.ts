@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { freePorts } from "quorate";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
@@ -101,8 +102,8 @@ class Upgrade {
     // A new node replays the log of an old one that crashed, and catches up from an old leader.
     await this.replace(1, "SIGKILL", PRESENT, true);
     await this.lead(1);
-    // An old node gets a snapshot from a new leader.
-    await this.replace(3, "SIGKILL", old, true);
+    // An old node gets a snapshot from a new leader. In an abridged run, it reads one only from its disk, below.
+    if (!IS_ABRIDGED) await this.replace(3, "SIGKILL", old, true);
     await this.replace(2, "SIGTERM", PRESENT);
     await this.lead(3);
     // The old release reads what the new one has stored.

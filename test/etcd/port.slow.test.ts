@@ -5,7 +5,7 @@ import { connect as connectTcp } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, freePorts, restoreSnapshot } from "quorate";
-import { sampleRows } from "../abridged.ts";
+import { IS_ABRIDGED, sampleRows } from "../abridged.ts";
 import { Connection } from "../../packages/etcd/src/node/connection.ts";
 import { lacks } from "../deploy/files.ts";
 import { BIN, quorate as command } from "../quorate/command.ts";
@@ -233,13 +233,16 @@ test(
   async (context) => {
     const bed = new Testbed(context);
     const token = (await bed.run(process.execPath, [BIN, "token", "add", "root", "--admin"])).trim();
-    const { urls, endpoints } = await bed.startNodes({ args: ["--tokens=tokens.json", "--groups=2"] });
+    const { urls, endpoints } = await bed.startNodes({
+      count: IS_ABRIDGED ? 1 : 3,
+      args: ["--tokens=tokens.json", "--groups=2"],
+    });
     await using quorate = connect({ endpoints, token });
     for (const name of ["a", "b", "c", "d", "e"]) await quorate.kv.put(name, new Uint8Array(1_000_000));
     await quorate.keyspace("orders").put("1", "kept");
     const file = join(bed.folder, "etcd.db");
     await bed.run("etcdctl", [
-      `--endpoints=${new URL(urls[1]!).host}`,
+      `--endpoints=${new URL(urls[1] ?? urls[0]!).host}`,
       `--user=root:${token}`,
       "snapshot",
       "save",

@@ -5,13 +5,16 @@ import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
+import { IS_ABRIDGED } from "../abridged.ts";
+import { SMALL_UP } from "../quorate/small-up.ts";
 import { PrintedLines } from "../examples/chat-servers.ts";
 import { limitText } from "../real-time.ts";
 import { runIn } from "./installed.ts";
 
 /** Follows the guide from an empty folder, with the tarball of the release. */
 export function testApplication(installed) {
-  test("an application lives from init through changed rules and a migration to a restore without its file", async (t) => {
+  const end = IS_ABRIDGED ? "" : " to a restore without its file";
+  test(`an application lives from init through changed rules and a migration${end}`, async (t) => {
     const folder = join(installed().folder, "..", `quorate-application-${process.pid}`);
     mkdirSync(folder);
     t.after(() => rmSync(folder, { recursive: true }));
@@ -28,14 +31,14 @@ export function testApplication(installed) {
     await install();
     await succeeds("npx", "tsc", "--declaration", "--emitDeclarationOnly", "--noEmit", "false", "--outDir", "types");
 
-    const ports = await freePorts(4);
+    const [restoredPort, ...ports] = await freePorts(1 + SMALL_UP.nodes);
     const start = (...args) => {
       const child = spawn(bin, args, { cwd: folder, env: { ...process.env, NODE_OPTIONS: "" } });
       const ended = once(child, "exit");
       const stop = () => (child.kill("SIGINT"), ended);
       return { out: new PrintedLines(child), errors: new PrintedLines({ stdout: child.stderr }), stop };
     };
-    let endpoints = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
+    let endpoints = ports.map((port) => `127.0.0.1:${port}`);
     const quorate = (...args) => succeeds(bin, ...args, "--endpoints", endpoints.join(), "--timeout", limitText(60));
     /** Returns the number of the line. */
     const edit = (old, next) => {
@@ -45,7 +48,7 @@ export function testApplication(installed) {
       return source.slice(0, source.indexOf(old)).split("\n").length;
     };
     const withdraw = () => quorate("room", "call", "accounts", "ann", '{"withdraw":100}');
-    const dev = start("up", "--app", "app.ts", "--ports", ports.slice(0, 3).join());
+    const dev = start("up", "--app", "app.ts", "--ports", ports.join(), ...SMALL_UP.flags);
     try {
       await dev.out.find("is in force in all groups");
       const printed = await succeeds("env", `QUORATE_ENDPOINTS=${endpoints.join()}`, "npm", "start");
@@ -62,13 +65,14 @@ export function testApplication(installed) {
       await dev.out.find("+ migration accounts.doubled");
       await quorate("deploy", "app.ts");
       assert.equal(await withdraw(), "18997\n");
+      if (IS_ABRIDGED) return;
       await quorate("snapshot", "save", "backup");
     } finally {
       await dev.stop();
     }
 
     rmSync(join(folder, "app.ts"));
-    const withoutFlags = start("up", "--ports", ports.slice(0, 3).join());
+    const withoutFlags = start("up", "--ports", ports.join());
     try {
       await withoutFlags.out.find("Ctrl-C");
       assert.equal(await withdraw(), "18896\n", "the data folder remembers the application");
@@ -80,7 +84,7 @@ export function testApplication(installed) {
       await succeeds(bin, "snapshot", "restore", "backup", "--data", "restored", "--cluster", "copy", "--nodes", "1"),
       /--allow-deploy/u,
     );
-    endpoints = [`127.0.0.1:${ports[3]}`];
+    endpoints = [`127.0.0.1:${restoredPort}`];
     const flags = ["--cluster", "copy", "--id", "1", "--data", "restored/1", "--peers", `1=${endpoints[0]}`];
     const restored = start("serve", ...flags, "--allow-deploy");
     try {

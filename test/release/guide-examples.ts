@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { describe, test } from "node:test";
 import { freePorts } from "quorate";
 
+import { releaseTest } from "../abridged.ts";
 import { quorate, type Up } from "../quorate/command.ts";
 import { ROOT, runIn } from "./installed.ts";
 
@@ -84,7 +85,7 @@ export function testGuides(installed: () => Installed): void {
       assert.match(output, /done/);
     });
 
-    test("the daily job runs on one of three machines, and once a day", async () => {
+    releaseTest("the daily job runs on one of three machines, and once a day", async () => {
       const { bin, folder } = installed();
       const [serve] = blocks("docs/guide/schedules.md", "bash");
       const [crontab] = blocks("docs/guide/schedules.md", "crontab");

@@ -6,11 +6,11 @@ import { after, before, describe, test } from "node:test";
 import { build } from "esbuild";
 import { freePorts } from "quorate";
 
-import { IS_ABRIDGED } from "../abridged.ts";
+import { IS_ABRIDGED, sampleRows } from "../abridged.ts";
 import { testApplication } from "./application.ts";
 import { up } from "../quorate/command.ts";
 import { findBrokenLinks, pagesIn } from "../docs/pages.ts";
-import { installRelease, ROOT, runIn } from "./installed.ts";
+import { installRelease, ROOT, runIn, succeeds } from "./installed.ts";
 import { testBundler } from "./bundler.ts";
 import { type Installed, testGuides } from "./guide-examples.ts";
 import { testReadme } from "./readme.ts";
@@ -53,7 +53,7 @@ let installed: Installed;
 let folder: string;
 
 before(async () => {
-  folder = await installRelease("typescript@5.0", "@types/node@20");
+  folder = await installRelease("@types/node@20", ...(IS_ABRIDGED ? [] : ["typescript@5.0"]));
   const bin = join(folder, "node_modules/quorate/bin/quorate.js");
   const tarball = readdirSync(folder).find((name) => name.endsWith(".tgz"))!;
   installed = { folder, tarball, bin, cluster: await up(await freePorts(3), join(folder, "data"), [], bin) };
@@ -83,8 +83,9 @@ describe("the release, installed alone into an empty folder", () => {
     assert.equal(prepared.code, 0, prepared.stderr);
   });
 
-  test("needs no build tool, and caches its compiled code", () => {
-    // The commands that have run so far have written this.
+  test("needs no build tool, and caches its compiled code", async () => {
+    // The test runner names another folder for the cache.
+    await succeeds(folder, "env", "-u", "NODE_COMPILE_CACHE", "node_modules/.bin/quorate", "--version");
     assert.deepEqual(readdirSync(join(folder, "node_modules/quorate/node_modules")), [".cache"]);
     const installed = readdirSync(join(folder, "node_modules"));
     for (const tool of ["esbuild", "tsx", "@quorate"]) assert.ok(!installed.includes(tool), tool);
@@ -151,39 +152,24 @@ describe("the release, installed alone into an empty folder", () => {
     assert.equal(stdout, "3\n", stderr);
   });
 
-  test("checks under TypeScript 5.0 and the present one, as ES module and CommonJS, declarations included", async () => {
-    writeFileSync(join(folder, "typed.mts"), TYPED);
-    writeFileSync(join(folder, "typed.cts"), TYPED);
-    const options = [
-      "--noEmit",
-      "--strict",
-      "--target",
-      "es2022",
-      "--module",
-      "node16",
-      "--moduleResolution",
-      "node16",
-    ];
-    for (const compiler of [folder, ROOT]) {
-      const tsc = join(compiler, "node_modules/typescript/bin/tsc");
-      const { stdout } = await runIn(
-        folder,
-        process.execPath,
-        tsc,
-        ...options,
-        "--types",
-        "node",
-        "typed.mts",
-        "typed.cts",
-      );
-      assert.equal(stdout, "", tsc);
-    }
-  });
+  for (const { version, home } of sampleRows([
+    { version: "the present TypeScript", home: () => ROOT },
+    { version: "TypeScript 5.0", home: () => folder },
+  ])) {
+    test(`checks under ${version}, as ES module and CommonJS, declarations included`, async () => {
+      const files = ["typed.mts", "typed.cts"];
+      for (const file of files) writeFileSync(join(folder, file), TYPED);
+      const options = "--noEmit --strict --target es2022 --module node16 --moduleResolution node16 --types node";
+      const tsc = join(home(), "node_modules/typescript/bin/tsc");
+      const { code, stdout, stderr } = await runIn(folder, process.execPath, tsc, ...options.split(" "), ...files);
+      assert.deepEqual({ code, stdout }, { code: 0, stdout: "" }, stdout + stderr);
+    });
+  }
 });
 
-testRooms(() => folder);
 testApplication(() => installed);
 if (!IS_ABRIDGED) {
+  testRooms(() => folder);
   testReadme("the tarball", () => join(installed.folder, installed.tarball));
   testBundler(() => installed);
   testRunbook(() => folder);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { chromium } from "playwright-core";
 import { freePorts } from "quorate";
+import { SMALL_UP } from "../../quorate/small-up.ts";
 import { exampleFolder } from "../../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { quorate, up } from "../../quorate/command.ts";
@@ -26,7 +27,10 @@ test("quorate up shows what a room logs; status, metrics and the live page show 
       timer() { throw new Error("<b>no winner</b>"); },
     });`,
   );
-  const local = await up(await freePorts(3), join(folder.path, "up"), ["--allow-deploy"]);
+  const local = await up(await freePorts(SMALL_UP.nodes), join(folder.path, "up"), [
+    "--allow-deploy",
+    ...SMALL_UP.flags,
+  ]);
   await using _ = {
     [Symbol.asyncDispose]: async () => {
       await local.stop();

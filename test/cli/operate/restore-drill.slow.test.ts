@@ -7,14 +7,18 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect, freePorts, startTestCluster } from "quorate";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { BIN, finished, quorate } from "../../quorate/command.ts";
 import { limitMs, limitText } from "../../real-time.ts";
 import { rooms, total } from "../drill-machines.mjs";
 
 const PATIENT = { timeoutMs: limitMs(60_000) };
 const MACHINES = fileURLToPath(new URL("../drill-machines.mjs", import.meta.url));
+/** Only with five nodes can a group lose its majority while the main group keeps it. */
+const NODES = IS_ABRIDGED ? [1] : [1, 2, 3, 4, 5];
+const SEQUEL = IS_ABRIDGED ? "" : ", or names the silent groups";
 
-test("a restored cluster starts only as printed, and verify reads all its data, or names the silent groups", async (t) => {
+test(`a restored cluster starts only as printed, and verify reads all its data${SEQUEL}`, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-drill-"));
   let killNodes = async () => {};
   t.after(() => killNodes().then(() => rmSync(folder, { recursive: true, force: true })));
@@ -31,10 +35,10 @@ test("a restored cluster starts only as printed, and verify reads all its data, 
   assert.equal((await quorate(["snapshot", "save", file, "--endpoints", original.endpoints[0]!])).code, 0);
   await original.stop();
 
-  const restore = ["snapshot", "restore", file, "--data", folder, "--cluster", "copy", "--nodes", "1,2,3,4,5"];
+  const restore = ["snapshot", "restore", file, "--data", folder, "--cluster", "copy", "--nodes", NODES.join()];
   const { stdout } = await quorate(restore);
   assert.match(stdout, /FILE must export "total" in version 1, "rooms" in version 2\./);
-  const addresses = (await freePorts(5)).map((port) => `127.0.0.1:${port}`);
+  const addresses = (await freePorts(NODES.length)).map((port) => `127.0.0.1:${port}`);
   const commands = [...stdout.matchAll(/^ {2}quorate (serve .*)$/gm)].map(([, line]) =>
     line!
       .replaceAll(/(\d)=HOST:PORT/g, (_, node) => `${node}=${addresses[node - 1]}`)
@@ -65,6 +69,7 @@ test("a restored cluster starts only as printed, and verify reads all its data, 
       { kind: "machine", name: "total", count: null },
     ],
   );
+  if (IS_ABRIDGED) return;
 
   // The main group has five voters, and survives the loss of two of the three that group 2 has.
   const { voters } = JSON.parse((await ask("group", "show", "2")).stdout);

@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 
 import { freePorts } from "quorate";
 
+import { sampleRows } from "../../abridged.ts";
 import { type Ended, finished } from "../../quorate/command.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
@@ -69,7 +70,7 @@ function makeProject(context: TestContext, packages: readonly string[]) {
 
 test("without tsx, --machine says what to do about TypeScript that Node cannot run", async (context) => {
   const serve = makeProject(context, []);
-  for (const file of ["enum.ts", "nested.ts", "type.ts"])
+  for (const file of sampleRows(["enum.ts", "nested.ts", "type.ts"], 2))
     assert.match((await serve(file, "module")).stderr, /\.ts cannot be imported: .*npm install tsx/u);
   assert.doesNotMatch((await serve("absent.ts")).stderr, /tsx/u);
 });
@@ -85,7 +86,7 @@ test("with a linked tsx, --machine loads ordinary TypeScript, and obeys tsconfig
     { file: "await.ts" },
     { file: "dirname.ts" },
   ];
-  for (const { file, type } of projects) {
+  for (const { file, type } of sampleRows(projects, 2)) {
     const { stdout, stderr } = await serve(file, type);
     assert.match(stdout, /node 1 serves/u, `${file}, type ${type}: ${stderr}`);
   }

@@ -8,7 +8,7 @@ import { after, before, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "quorate";
-import { sampleRows } from "../../abridged.ts";
+import { releaseTest, sampleRows } from "../../abridged.ts";
 import { BIN, type Ended, quorate } from "../../quorate/command.ts";
 
 // The tests share one cluster, and run in order. Nodes 1 to 3 are in east, node 4 is in west, and all four vote.
@@ -71,7 +71,7 @@ test("site set says that it does not wait, and a transfer against its settings w
   await expect("site set --leaders *", 0, /any site/);
 });
 
-test("commands that would leave a standby with fewer voters or copies are refused", async () => {
+releaseTest("commands that would leave a standby with fewer voters or copies are refused", async () => {
   await expect("site set --primary east --standby west --mode performance", 0, /does not wait.*standby is ready/);
   while (!(await run("site status --json")).stdout.includes('"isReady":true')) await pause(500);
   for (const [line, fewer] of [
@@ -84,7 +84,7 @@ test("commands that would leave a standby with fewer voters or copies are refuse
   await expect("node remove 1 --allow-fewer", 2, /would lose a replica/);
 });
 
-test("the removal of a dead member names the replicas that it still has", async () => {
+releaseTest("the removal of a dead member names the replicas that it still has", async () => {
   await kill(4);
   await expect("member remove 4 --allow-fewer", 0, /replicas of 1 other groups.*quorate node remove 4/);
 });

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, freePorts, type EmbeddedNode } from "quorate";
+import { releaseTest } from "../../abridged.ts";
 import { findNode, groupsOn, readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
 import { waitForNode } from "../../../packages/cli/src/topology/member.ts";
 import { addNodeToCluster } from "../../../packages/cli/src/topology/node/node-add.ts";
@@ -88,8 +89,9 @@ async function checkLostDisk(wait: (node: EmbeddedNode, options: CommonOptions) 
   }
 }
 
-test("a node that lost its disk and was added again has all its replicas when the wait for it ends", () =>
-  checkLostDisk((_, options) => waitForNode(3, options)));
+releaseTest("a node that lost its disk and was added again has all its replicas when the wait for it ends", () =>
+  checkLostDisk((_, options) => waitForNode(3, options)),
+);
 
 test("a node that lost its disk and was added again is ready only when it has all its replicas", () =>
   checkLostDisk(waitUntilReady));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sampleRows } from "../../abridged.ts";
 import { bundleSource, sourceOf } from "./bundle-source.ts";
 import { runBundle } from "./real-runner.ts";
 
@@ -26,7 +27,7 @@ test("files with unusual text are bundled with their meaning", async (t) => {
   ]);
 });
 
-for (const { what, source, others, message } of [
+const MISTAKES = [
   { what: "a syntax error", source: "\nexport const = 1;", message: /app\.ts:2:14: Expected identifier/ },
   {
     what: "a module of Node",
@@ -76,7 +77,9 @@ for (const { what, source, others, message } of [
   },
   { what: "an async method", source: sourceOf(["1, late: async () => 1"]), message: /"late" is async.*\(app\.ts:2\)/ },
   { what: "no definitions", source: "export const a = 1;", message: /exports no room/ },
-]) {
+];
+
+for (const { what, source, others, message } of sampleRows(MISTAKES, 3)) {
   test(`an application with ${what} is refused`, async (t) => {
     await assert.rejects(bundleSource(t, source, others), { code: "BAD_OPTION", message });
   });

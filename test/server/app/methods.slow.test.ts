@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { CODE_BYTES_MAX } from "@quorate/app";
 import { bundleApp } from "@quorate/server";
+import { releaseTest } from "../../abridged.ts";
 import { bundleSource, sourceOf } from "./bundle-source.ts";
 import { DATE_MS, runBundle } from "./real-runner.ts";
 
@@ -70,7 +71,7 @@ test("each spelling of a random number gives another value in each call, and the
   }
 });
 
-test("Zod, lodash, date-fns and decimal.js fit into one bundle, and work together", async (t) => {
+releaseTest("Zod, lodash, date-fns and decimal.js fit into one bundle, and work together", async (t) => {
   const bundle = await bundleApp(fileURLToPath(new URL("libraries-app.ts", import.meta.url)));
   assert.ok(Buffer.byteLength(bundle.code) <= CODE_BYTES_MAX, `${Buffer.byteLength(bundle.code)} bytes`);
   const app = runBundle(t, bundle);

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { connect, freePorts, type Quorate } from "quorate";
+import { releaseTest } from "../../abridged.ts";
 import { Processes } from "../../compat/processes.ts";
 import { loadMachines, PRESENT } from "../../compat/releases.ts";
 import { quorate } from "../../quorate/command.ts";
@@ -88,7 +89,7 @@ test("a backup of a cold group whose snapshot has several files restores all key
   await assertRestores(file, "restored");
 });
 
-test("the folder of a crashed node is salvaged from its files and its log", async () => {
+releaseTest("the folder of a crashed node is salvaged from its files and its log", async () => {
   await withNode("old", [], "SIGKILL", (q) => write(q, NAMES.slice(20, 40), "third"));
   await run("log", "verify", data);
   const file = join(folder, "salvage");

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { connect, startTestCluster, table, typed } from "quorate";
+import { releaseTest } from "../../../abridged.ts";
 import { exampleFolder } from "../../../docs/run-examples.ts";
 import { BIN, finished } from "../../../quorate/command.ts";
 import { limitText } from "../../../real-time.ts";
@@ -67,7 +68,7 @@ test("the examples on the page do what it says", async () => {
   ]);
 });
 
-test("an export imports to the same records, which pass no migration twice", async () => {
+releaseTest("an export imports to the same records, which pass no migration twice", async () => {
   const prices = define("prices", { migrations: { double: (old) => ({ ...old, n: 2 * old.n }) } });
   const values = [null, "", "1", new Date(5), new Map([[1n, new Set([Uint8Array.of(1)])]]), "=A1"];
   const all = [{ id: "1", n: 1 }, ...values.map((value, id) => ({ id, n: 1, value }))];
@@ -134,7 +135,7 @@ test("a deploy tries a migration on the records, and status shows how far each t
   await fails('table put users b {"id":2,"mail":"X"}', /same mail/);
 });
 
-test("find selects by any fields, and builds no index", async () => {
+releaseTest("find selects by any fields, and builds no index", async () => {
   // Stored tenants may have an index without a name, which `table()` refuses.
   const notes = q.table({ ...define("notes", {}), indexes: [["tag"]] }).at("a");
   for (const record of [{ id: 1, tag: "x" }, { id: 2, tag: "x" }, { id: 3 }]) await notes.put(record);

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { SiteStatus } from "@quorate/placement";
 import { chromium } from "playwright-core";
 import { connect, freePorts } from "quorate";
-import { IS_ABRIDGED, releaseTest } from "../../../abridged.ts";
+import { releaseTest } from "../../../abridged.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../../quorate/browser.ts";
 import { quorate, up } from "../../../quorate/command.ts";
 import { limitMs } from "../../../real-time.ts";
@@ -72,7 +72,7 @@ releaseTest(
   },
 );
 
-test(
+releaseTest(
   "on the page, a standby takes over from a killed primary, which rejoins and is switched back",
   { skip },
   async (t) => {
@@ -83,7 +83,7 @@ test(
     await shows("[data-site=west]", "Lag:");
     await client.kv.put("key", "acknowledged");
     await shows("#keys", "acknowledged");
-    if (!IS_ABRIDGED) await page.screenshot({ path: join(pictures, "standby.png") });
+    await page.screenshot({ path: join(pictures, "standby.png") });
 
     await page.getByRole("button", { name: "Kill the site: east" }).click();
     await shows("#verdict", "Site east is lost. Writes wait");
@@ -93,7 +93,7 @@ test(
     await shows("#keys", "written in west");
     await page.click("#write button");
     await shows("#write-message", "Written at revision");
-    if (!IS_ABRIDGED) await page.screenshot({ path: join(pictures, "failed-over.png") });
+    await page.screenshot({ path: join(pictures, "failed-over.png") });
     await page.getByRole("button", { name: "Rejoin: east" }).click();
     await shows("[data-site=east] .message", "Rejoining …");
     await page.getByRole("button", { name: "Switch over: east" }).click({ timeout: limitMs(60_000) });

@@ -14,6 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { releaseTest, sampleRows } from "../../../abridged.ts";
 import { Coordinator } from "../../../../packages/cli/src/tools/simulate/coordinator.ts";
 import { Jobs } from "../../../../packages/cli/src/tools/simulate/jobs.ts";
 import { RELEASE } from "@quorate/base";
@@ -140,7 +141,7 @@ const PROBLEMS = [
     says: /^U13: fc\.pre has skipped/mu,
   },
 ];
-for (const { what, line = "shop.mjs --seeds 3 --jobs 1", code = "", exit, says } of PROBLEMS) {
+for (const { what, line = "shop.mjs --seeds 3 --jobs 1", code = "", exit, says } of sampleRows(PROBLEMS, 4)) {
   test(`the exit code is ${exit} if ${what}`, async (t) => {
     const ended = await createProject(t, code).run(line);
     assert.match(ended.stdout + ended.stderr, says);
@@ -183,7 +184,7 @@ test("the jobs end if the command is killed", async (t) => {
   await until("the job has ended", () => !lives(readPid()));
 });
 
-test(
+releaseTest(
   "each job has its own database, and Ctrl-C prints the failures and leaves nothing",
   { skip: lacksPostgres },
   async (t) => {
