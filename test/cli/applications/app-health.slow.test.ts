@@ -7,7 +7,7 @@ import { chromium } from "playwright-core";
 import { freePorts } from "quorate";
 import { SMALL_UP } from "../../quorate/small-up.ts";
 import { exampleFolder } from "../../docs/run-examples.ts";
-import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
+import { browserArguments, lightBrowserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { quorate, up } from "../../quorate/command.ts";
 import { limitMs, limitText } from "../../real-time.ts";
 
@@ -56,7 +56,7 @@ test("quorate up shows what a room logs; status, metrics and the live page show 
 
   if (skip) return;
   const browser = await chromium.launch({
-    executablePath: browserPath,
+    executablePath: lightBrowserPath,
     args: browserArguments,
     timeout: limitMs(120_000),
   });

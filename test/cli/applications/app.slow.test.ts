@@ -7,7 +7,7 @@ import { chromium } from "playwright-core";
 import { connect, queue, startTestCluster, table, typed } from "quorate";
 import { IS_ABRIDGED } from "../../abridged.ts";
 import { exampleFolder } from "../../docs/run-examples.ts";
-import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
+import { browserArguments, lightBrowserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { quorate } from "../../quorate/command.ts";
 import { limitMs, limitText } from "../../real-time.ts";
 
@@ -124,7 +124,7 @@ test("the live page shows the deploy, rooms, tables, failed jobs and waiting eff
     .put({ id: 1, status: "open", dueMs: 1 });
   await failJobs({ to: "ann@example.org" });
   const browser = await chromium.launch({
-    executablePath: browserPath,
+    executablePath: lightBrowserPath,
     args: browserArguments,
     timeout: limitMs(120_000),
   });

@@ -8,7 +8,7 @@ import { after, before, test } from "node:test";
 import { chromium } from "playwright-core";
 import { createNode, freePorts, fromReducer, keyed, type EmbeddedNode } from "quorate";
 import { IS_ABRIDGED } from "../../abridged.ts";
-import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
+import { browserArguments, lightBrowserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { BIN, finished } from "../../quorate/command.ts";
 import { rooms } from "../../quorate/rooms-machine.ts";
 import { limitMs, limitText } from "../../real-time.ts";
@@ -122,7 +122,7 @@ test("the live page ranks rooms, and follows one, as text", { skip }, async () =
   const hostile = node.keyed(rooms).at(html);
   await hostile.call(html);
   const browser = await chromium.launch({
-    executablePath: browserPath,
+    executablePath: lightBrowserPath,
     args: browserArguments,
     timeout: limitMs(120_000),
   });

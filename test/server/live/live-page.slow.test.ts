@@ -11,7 +11,7 @@ import { connect, createNode, freePorts, operation, type Quorate } from "quorate
 import { readNode } from "../../../packages/server/page/observed.ts";
 import { hashOf, newToken } from "../../../packages/server/src/security/tokens.ts";
 import { IS_ABRIDGED, releaseTest, sampleRows } from "../../abridged.ts";
-import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
+import { browserArguments, lightBrowserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { quorate, type Up, up } from "../../quorate/command.ts";
 import { rooms } from "../../quorate/rooms-machine.ts";
 import { writeTokens } from "../../quorate/write-tokens.ts";
@@ -35,7 +35,7 @@ before(async () => {
   const ports = await freePorts(3);
   [cluster, browser] = await Promise.all([
     up(ports, data, ["--machine", machine]),
-    chromium.launch({ executablePath: browserPath, args: browserArguments }),
+    chromium.launch({ executablePath: lightBrowserPath, args: browserArguments }),
   ]);
   client = connect({ endpoints: cluster.endpoints.split(","), defaultTimeoutMs: limitMs(30_000) });
 });

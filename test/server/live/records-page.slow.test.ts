@@ -7,7 +7,7 @@ import { chromium } from "playwright-core";
 import { connect, room, startTestCluster, table, typed } from "quorate";
 import { IS_ABRIDGED } from "../../abridged.ts";
 import { exampleFolder } from "../../docs/run-examples.ts";
-import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
+import { browserArguments, lightBrowserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { limitMs } from "../../real-time.ts";
 
 const pictures = fileURLToPath(new URL("../../../screenshots", import.meta.url));
@@ -46,7 +46,7 @@ test("the live page shows an application first, and pages through records", { sk
   await raw.put("record/slist\0", Uint8Array.of(0x82, 1, 2));
 
   const browser = await chromium.launch({
-    executablePath: browserPath,
+    executablePath: lightBrowserPath,
     args: browserArguments,
     timeout: limitMs(120_000),
   });

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { chromium } from "playwright-core";
 import { connect } from "quorate";
 
-import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
+import { browserArguments, lightBrowserPath, skipWithoutBrowser as skip } from "../../quorate/browser.ts";
 import { startSecured } from "./cluster.ts";
 
 const FILES: Record<string, string> = {
@@ -47,7 +47,7 @@ test(
       .update(publicKey.export({ type: "spki", format: "der" }))
       .digest("base64");
     const args = [...browserArguments, `--ignore-certificate-errors-spki-list=${pin}`];
-    await using browser = await chromium.launch({ executablePath: browserPath, args });
+    await using browser = await chromium.launch({ executablePath: lightBrowserPath, args });
     const page = await browser.newPage();
     // The node reads the new token a little later.
     await using client = connect({ endpoints: cluster.endpoints, tls: cluster.trustOnly, token });
