@@ -412,7 +412,8 @@ releaseTest("the page shows how a lock outlives a killed leader, and passes on",
 
 test("more pages can be open than a browser opens connections to one node", { skip }, async () => {
   // Only the pages of one context share the connections of the browser.
-  const context = await browser.newContext();
+  // Eight pages redraw all the time, and a small window takes less CPU time for that.
+  const context = await browser.newContext(IS_ABRIDGED ? { viewport: { width: 390, height: 200 } } : {});
   for (let count = 0; count < 8; count++) {
     const page = await context.newPage();
     await page.goto(cluster.replicas[0]!.endpoint.replace("ws:", "http:"));
