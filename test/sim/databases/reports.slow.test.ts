@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { findFailure, startRedis } from "quorate/sim";
+import { releaseTest } from "../../abridged.ts";
 import { bankOptions, startBankDatabase } from "./bank.ts";
 import { CALM, connectPostgres, connectRedis, lacksPostgres, lacksRedis, query, sleep } from "./servers.ts";
 
@@ -19,7 +20,7 @@ describe("a report of Postgres", { skip: lacksPostgres }, () => {
   before(async () => (db = await startBankDatabase()));
   after(() => db.stop());
 
-  test("shows the lost update of the bank as two transfers, and its replay repeats it", async () => {
+  releaseTest("shows the lost update of the bank as two transfers, and its replay repeats it", async () => {
     // The first seed that fails needs two more transfers, which open the connections of the pools.
     const { failure } = await findFailure({ ...bankOptions(db, ""), seeds: 20, shrinkSeconds: Infinity });
     assert.match(failure!.witness, /the accounts hold \d+, not 300/u);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { type Database, findFailure, type SimulationOptions, startPostgres, startRedis } from "quorate/sim";
-import { sampleRows } from "../../abridged.ts";
+import { IS_ABRIDGED, sampleRows } from "../../abridged.ts";
 import {
   CALM,
   connectPostgres,
@@ -163,7 +163,7 @@ describe("a Postgres that restarts", { skip: lacksPostgres }, () => {
 
 describe("a Redis that restarts", { skip: lacksRedis }, () => {
   const LOG = ["appendonly", "yes", "appendfsync"];
-  for (const { settings, survives, fault, loss } of sampleRows(
+  for (const { settings, survives, seeds = 16, fault, loss } of sampleRows(
     [
       {
         settings: ["appendonly", "no"],
@@ -174,7 +174,7 @@ describe("a Redis that restarts", { skip: lacksRedis }, () => {
       { settings: ["save", ""], fault: "sigterm" },
       { settings: [...LOG, "no"], survives: "kill", fault: "power-loss", loss: /end of its log \(appendfsync no\)/u },
       { settings: [...LOG, "everysec"], survives: "kill", fault: "power-loss", loss: /\(appendfsync everysec\)/u },
-      { settings: [...LOG, "always"], survives: "power-loss" },
+      { settings: [...LOG, "always"], survives: "power-loss", seeds: IS_ABRIDGED ? 6 : 16 },
     ],
     2,
   )) {
@@ -189,7 +189,10 @@ describe("a Redis that restarts", { skip: lacksRedis }, () => {
       });
       t.after(() => db.stop());
       if (survives !== undefined) {
-        const { failure, counts } = await searchLoss(db, REDIS_STORE, { faults: [survives], seeds: 16 });
+        const { failure, counts } = await searchLoss(db, REDIS_STORE, {
+          faults: [survives],
+          seeds,
+        });
         assert.equal(failure?.text, undefined);
         assert.ok(counts["restarts of databases"] >= 2, JSON.stringify(counts));
       }

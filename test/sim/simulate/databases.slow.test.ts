@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "quorate";
 import { findFailure, simulate } from "quorate/sim";
 import { replicateSqlite, sqliteStore } from "quorate/sqlite";
+import { IS_ABRIDGED } from "../../abridged.ts";
 import { writeProject } from "./modules/project.ts";
 
 const CALM = { faults: [], seeds: 1, nodes: 0, seconds: 1, settleSeconds: 0, shrinkSeconds: 0, print() {} };
@@ -160,7 +161,7 @@ test("a correct program on SQLite passes under faults", async (t) => {
       await db.exec("CREATE TABLE IF NOT EXISTS t (a); INSERT INTO t VALUES (random())").then(() => written++, ignore);
   }
   const { failure } = await findFailure({
-    seeds: 4,
+    seeds: IS_ABRIDGED ? 2 : 4,
     seconds: 2,
     shrinkSeconds: 0,
     print() {},
