@@ -22,27 +22,27 @@ writeTokens(
   Object.entries(secrets).map(([name, token]) => ({ ...rights, name, sha256: hashOf(token) })),
 );
 const cluster = await embeddedCluster({ tokens });
-const node = await cluster.start(1, { peers: { 1: cluster.peers[1]! } });
+const { endpoint } = await cluster.start(1, { peers: { 1: cluster.peers[1]! } });
 after(async () => {
   await cluster[Symbol.asyncDispose]();
   rmSync(folder, { recursive: true });
 });
-const { endpoint } = node;
 const [billing, refunds] = [bearer(secrets.billing), bearer(secrets.refunds)];
 
 test("a withdrawal ends a request that waits, that holds its lock, or that has not arrived", async () => {
   const lock = "order/withdrawn";
   const [holds, waits, late] = [1, 2, 3].map(() => ({ lock, requestId: crypto.randomUUID() }));
+  const describe = () => succeed(endpoint, "describe", { lock }, billing);
   await succeed(endpoint, "acquire", { ...holds, ttlMs }, billing);
   const waiting = send(endpoint, "acquire", { ...waits, ttlMs, waitMs: 120_000 }, billing);
-  await until("it waits", async () => (await node.lock.describe(lock)).waiterCount === 1);
+  await until("it waits", async () => (await describe()).waiterCount === 1);
   assert.deepEqual(await succeed(endpoint, "withdraw", waits, billing), { withdrawn: true });
   assert.equal(summarize(await waiting), ENDED);
   assert.deepEqual(await succeed(endpoint, "withdraw", holds, billing), { withdrawn: true });
   assert.deepEqual(await succeed(endpoint, "withdraw", late, billing), { withdrawn: false });
   for (const request of [holds, waits, late])
     assert.equal(summarize(await send(endpoint, "acquire", { ...request, ttlMs }, billing)), ENDED);
-  assert.equal((await node.lock.describe(lock)).occupantCount, 0);
+  assert.equal((await describe()).holderCount, 0);
   assert.equal(summarize(await send(endpoint, "withdraw", { ...late, lock: "other" }, billing)), "403 DENIED");
 });
 

@@ -76,7 +76,7 @@ export const leaseBugs: readonly Mutant[] = [
     ...bug("505", "losses", ["Y5"], "A lease outlives a failover with a loss (lock rule 11).", [
       MACHINE,
       "loseLeases(this.#table, ({ sessionTtlMs }) =>",
-      "if (at.revision < 0) loseLeases(this.#table, ({ sessionTtlMs }) =>",
+      "at.revision >= 0 ? [] : loseLeases(this.#table, ({ sessionTtlMs }) =>",
     ]),
     guarantee: LOST,
   },
