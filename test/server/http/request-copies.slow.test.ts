@@ -34,6 +34,8 @@ test("a withdrawal ends a request that waits, that holds its lock, or that has n
   const [holds, waits, late] = [1, 2, 3].map(() => ({ lock, requestId: crypto.randomUUID() }));
   const describe = () => succeed(endpoint, "describe", { lock }, billing);
   await succeed(endpoint, "acquire", { ...holds, ttlMs }, billing);
+  const busy = await send(endpoint, "acquire", { ...waits, ttlMs }, billing);
+  assert.match(`${summarize(busy)}: ${busy.body.message}`, /^409 DEADLINE lock-busy: .*withdraw its requestId/u);
   const waiting = send(endpoint, "acquire", { ...waits, ttlMs, waitMs: 120_000 }, billing);
   await until("it waits", async () => (await describe()).waiterCount === 1);
   assert.deepEqual(await succeed(endpoint, "withdraw", waits, billing), { withdrawn: true });

@@ -10,7 +10,7 @@ import {
   type Relay,
   type Relayed,
 } from "@quorate/lock";
-import { isBusy } from "./failures.ts";
+import { HttpFailure, isBusy, toFailure } from "./failures.ts";
 import { ANSWER_MS, CALL_OPTIONS, type LockCall, type Operation, operation, REPEAT, WAIT_MS_MAX } from "./operation.ts";
 
 /** A shorter wait may end before the cluster has answered, so the node first asks for the lock without waiting. */
@@ -64,10 +64,18 @@ function acquire({ lock, waitMs = 0, owner, ...terms }: AcquireFields): LockCall
         onLease: (given) => (decline = given),
       };
       const options = { ...terms, ...valueOf(owner), ...(signal && { signal }), [RELAY]: relay };
-      const lease = await takeLease(quorate.lock, lock, options, waitMs);
+      const lease = await takeLease(quorate.lock, lock, options, waitMs).catch((error: unknown) => {
+        throw isRepeatable && isBusy(error) ? adviseWithdrawal(error as QuorateError) : error;
+      });
       return { body: leaseBody(lease), decline };
     },
   };
+}
+
+/** The status 409 does not end a request, and another copy of it may still take the lock (lock rule 14). */
+function adviseWithdrawal(busy: QuorateError): HttpFailure {
+  const { status, body } = toFailure(busy, REPEAT);
+  return new HttpFailure(status, { ...body, message: `${body.message} If you give up, withdraw its requestId.` });
 }
 
 function valueOf(owner: string | undefined): Pick<LeaseOptions, "value"> {
