@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromReducer, keyed, watchQuery } from "quorate";
 import { findFailure } from "quorate/sim";
-import { IS_ABRIDGED } from "../../abridged.ts";
 import { repeat } from "../user-bugs/common.ts";
 
 const reducer = {
@@ -37,7 +36,7 @@ test("under faults, a followed query neither repeats an answer nor goes back, an
     machines: [counter, counters],
     clients: [clientOf((q) => q.machine(counter)), clientOf((q) => q.keyed(counters).at("a"))],
     seed: 1,
-    seeds: IS_ABRIDGED ? 1 : 2,
+    seeds: 2,
     shrinkSeconds: 0,
     print: () => undefined,
   });
