@@ -261,6 +261,7 @@ for (const refusal of [{ code: "NOT_ACTIVE" }, { code: "DENIED", reason: "needs-
         ? Promise.reject(new QuorateError(refusal.code, "not yet", { outcome: "not-applied", reason: refusal.reason }))
         : call(address, ...rest);
     const { id, token } = await ann.lease("a", REQUEST);
+    await assert.rejects(ann.withdraw("a", { requestId }), { code: "NOT_ACTIVE", message: /upgrade/ });
     await (await relay(ben)).decline();
     assert.equal(await ben.validate("a", token), true);
     await ben.release(id);

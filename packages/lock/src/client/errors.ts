@@ -54,6 +54,12 @@ export function foreignRequestError(locks: string): QuorateError {
   });
 }
 
+/** Creates the error for a `withdraw` that the nodes do not understand yet. */
+export function earlyWithdrawalError(locks: string, cause: unknown): QuorateError {
+  const message = `Withdrawing the request for ${locks}: the upgrade of the cluster is not complete. Repeat the request, and release its lease.`;
+  return new QuorateError("NOT_ACTIVE", message, { outcome: "not-applied", detail: { lock: locks }, cause });
+}
+
 const REQUEST_ENDS = {
   "came late": "has ended. It was withdrawn, or its lease was released, was revoked or has expired. To ask again, draw",
   waited: "has ended while this copy waited, or has too many later copies. To ask again, withdraw it, and draw",

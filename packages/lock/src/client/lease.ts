@@ -30,6 +30,7 @@ import {
   withdrawRequest,
 } from "./request-steps.ts";
 import {
+  earlyWithdrawalError,
   foreignRequestError,
   joinNames,
   lossOf,
@@ -187,7 +188,10 @@ export class Leases {
     request: Omit<Extract<LockCommand, { kind: "withdraw" }>, "kind">,
     options: CallOptions,
   ): Promise<boolean> {
-    const reply = await this.#caller.call(REQUESTER_ADDRESS, encodeCommand({ kind: "withdraw", ...request }), options);
+    const command = encodeCommand({ kind: "withdraw", ...request });
+    const reply = await this.#caller.call(REQUESTER_ADDRESS, command, options).catch((error: unknown) => {
+      throw needsUpgrade(error) ? earlyWithdrawalError(request.locks.join(", "), error) : error;
+    });
     const result = decodeResult(reply.bytes);
     if (result.kind === "refused") throw foreignRequestError(request.locks.join(", "));
     if (result.kind !== "released") throw unexpectedAnswerError("withdraw", result.kind);
