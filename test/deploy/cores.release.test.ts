@@ -1,4 +1,4 @@
-/** Runs docs/operating/cores.md with real processes. `test/cluster/machines.slow.test.ts` has the long failures. */
+/** Runs docs/operating/cores.md with real processes. `test/cluster/machines.release.test.ts` has the long failures. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
