@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import * as fc from "fast-check";
 import { startTestCluster } from "quorate";
+import { IS_ABRIDGED } from "../abridged.ts";
 import { type Commands, stepsOf } from "../model/harness/program.ts";
 import { COMMANDS as QUEUE_COMMANDS } from "../model/queues/commands.ts";
 import { COMMANDS as TABLE_COMMANDS } from "../model/tables/commands.ts";
@@ -52,7 +53,7 @@ function describeError(error) {
 }
 
 test("tables answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
-  compare(t, TableClient, TABLE_COMMANDS, 300),
+  compare(t, TableClient, TABLE_COMMANDS, IS_ABRIDGED ? 100 : 300),
 );
 
 test("workers of the last release share a queue with new ones", { skip: withoutHistory(LAST_RELEASE) }, async (t) => {
@@ -94,5 +95,5 @@ test("workers of the last release share a queue with new ones", { skip: withoutH
 });
 
 test("queues answer as in the last release", { skip: withoutHistory(LAST_RELEASE) }, (t) =>
-  compare(t, QueueClient, QUEUE_COMMANDS, 80),
+  compare(t, QueueClient, QUEUE_COMMANDS, IS_ABRIDGED ? 30 : 80),
 );
