@@ -75,6 +75,10 @@ const SAMPLES: Readonly<Record<string, unknown>> = {
   claims: [1],
   deadline: [1, ""],
   lease: [1, "0".repeat(32), ["a"]],
+  secret: "0".repeat(32),
+  requester: ["", false],
+  "command 12 deadline": [1, "0".repeat(32)],
+  "command 13 locks": ["a"],
   status: [1, 3, 1, 0],
   statuses: [[1, 3, 1, 0]],
   "result 2 previous": [],
@@ -103,7 +107,7 @@ function* arraysIn(heading: string): Generator<{ column: string; kind: string; n
 
 for (const [heading, machine, count] of [
   ["## 4. Keys", kvMachine(), 27],
-  ["## 5. Locks", lockMachine, 37],
+  ["## 5. Locks", lockMachine, 41],
 ] as const) {
   test(`the messages of the machine "${machine.name}" have the fields that the protocol page shows`, () => {
     const codecs: Readonly<Record<string, Codec<object> | undefined>> = machine.codecs;
