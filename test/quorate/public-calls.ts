@@ -266,6 +266,7 @@ export function handles(node, q): Readonly<Record<string, readonly [object, Call
         lease: ["a", fields({ ttlMs: 1_000 })],
         extend: [LEASE_ID, options()],
         release: [LEASE_ID, options()],
+        withdraw: ["a", fields({ requestId: "3f2b8c1e-7a54-4d09-b6e2-91c0d5a7f438" })],
         describe: ["a", options()],
         list: WAITS,
         validate: ["a", 1, options()],
