@@ -45,7 +45,8 @@ test("copies share one place in the queue, and all get the same lease", async ()
   await settled();
   const copies = [first, ben.lease("a", REQUEST), ben.lease("a", REQUEST)];
   await settled();
-  assert.equal((await cat.describe("a")).waiterCount, 2);
+  const sessions = (await cat.describe("a")).waiters.map(({ session }) => session);
+  assert.deepEqual(sessions, [2, 3], "a listing shows the session of the newest copy");
   await held.release();
   const leases = await Promise.all(copies);
   assert.equal(new Set(leases.map(({ id }) => id)).size, 1);
@@ -91,12 +92,12 @@ test("a request leaves the queue with its last copy, and can then be repeated", 
   await cat.lease("a", REQUEST);
 });
 
-test("a copy is granted in the step in which the session of its first copy ends", async () => {
+test("a copy is granted in the step in which the session of a later copy ends", async () => {
   const { log, ann, ben, cat } = createScene();
   await cat.acquire("a", { delayMs: 0 });
-  void ann.lease("a", REQUEST).catch(() => "its session ends");
-  await settled();
   const staying = ben.lease("a", REQUEST);
+  await settled();
+  void ann.lease("a", REQUEST).catch(() => "its session ends");
   await settled();
   log.endSessions(3, 1);
   assert.equal(await ben.validate("a", (await staying).token), true);

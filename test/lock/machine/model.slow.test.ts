@@ -52,7 +52,7 @@ const isLease = ({ wasCollected, state }: PlainRequest): boolean => wasCollected
 
 /** Returns the session and the number that queries show. */
 function ownerOf({ wasCollected, sequence, copies }: PlainRequest): [session: number, id: number] {
-  return wasCollected ? [sequence, LEASE_REQUEST_NUMBER] : [copies[0]!.session, copies[0]!.id];
+  return wasCollected ? [sequence, LEASE_REQUEST_NUMBER] : [copies.at(-1)!.session, copies.at(-1)!.id];
 }
 
 /** Rule 13. A lock request without a requester has only its value to compare. */
@@ -168,7 +168,7 @@ class PlainLocks {
         Object.assign(lockRequest, {
           deadline: undefined,
           requester: undefined,
-          copies: lockRequest.copies.slice(0, 1),
+          copies: lockRequest.copies.slice(-1),
         });
       }
     }

@@ -58,7 +58,7 @@ export interface LockRequest extends Wish {
   readonly copies: readonly Copy[];
   /** Somebody who is not among `copies` may have the lease, so nobody can give it back. */
   readonly hasUnknownHolder?: true;
-  /** Queries show these two. Unless it is a lease, they are those of the oldest copy. */
+  /** Queries show these two. Unless it is a lease, they are those of the newest copy. */
   readonly session: number;
   readonly claim: number;
   readonly state: "queued" | "held" | "revoked" | "lost";
@@ -249,7 +249,7 @@ export class PlainLocks {
   }
 
   #setCopies(lockRequest: LockRequest, copies: readonly Copy[]): LockRequest {
-    const { session, claim } = lockRequest.isLease ? lockRequest : copies[0]!;
+    const { session, claim } = lockRequest.isLease ? lockRequest : copies.at(-1)!;
     return this.change(lockRequest, { copies, session, claim });
   }
 

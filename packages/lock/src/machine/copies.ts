@@ -10,7 +10,7 @@
  * Invariants:
  * - No copy ends the wait of another, unless there are more than `COPIES_MAX`.
  * - A lease stays until its deadline or its release, unless each copy that has got it has cancelled.
- * - Until the lock request is a lease, its `session` and `id` are those of its first copy.
+ * - Until the lock request is a lease, its `session` and `id` are those of its newest copy, which listings show.
  */
 import { sameBytes } from "@quorate/base";
 
@@ -68,6 +68,6 @@ export function withoutCopies(request: LockRequest, isLeaving: (copy: Copy) => b
   if (repetitions === undefined) return null;
   const copies = repetitions.copies.filter((copy) => !isLeaving(copy));
   if (copies.length === 0 && !repetitions.hasUnlistedRecipient) return null;
-  const { session, id } = isLease(request) ? request : copies[0]!;
+  const { session, id } = isLease(request) ? request : copies.at(-1)!;
   return { ...request, session, id, repetitions: { ...repetitions, copies } };
 }
