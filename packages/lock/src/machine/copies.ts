@@ -34,7 +34,7 @@ export function isMadeBy(request: LockRequest, requester: Requester, value: Uint
   return !hasOwner || sameBytes(request.value, value);
 }
 
-/** Returns the lock request with a list of its copies. It has none if its first `acquire` had no requester. */
+/** Adds the list of copies to a lock request that lacks it: a new one, or one whose earlier copies had no requester. */
 export function asRepeatable(request: LockRequest, requester: Requester): LockRequest {
   if (request.repetitions !== undefined) return request;
   const copies = listWaitingCopies(request).map(({ session, id }) => ({ session, id, isRecipient: false }));

@@ -34,7 +34,7 @@ export const LEASES_MAX = 50_000;
 export const COPIES_MAX = 16;
 /** The log refuses the copies of an ended request for this long, in milliseconds of log time. */
 export const ENDED_REQUESTS_MS = 3_600_000;
-/** The log forgets an ended request earlier once so many later ones have ended. Together they take about 15 MB. */
+/** The log forgets an ended request earlier once so many later ones have ended. Together they take about 17 MB. */
 export const ENDED_REQUESTS_MAX = 200_000;
 /** A requester has only this many characters of its token's name. */
 export const TOKEN_NAME_LENGTH_MAX = 256;
