@@ -16,6 +16,7 @@ const PROTOCOLS = [
   { prefix: "sqlite rule", topic: "SQLite", page: "protocol-sqlite.md", anchor: "safety" },
   { prefix: "actor rule", topic: "actors", page: "protocol-actors.md", anchor: "actor-rules" },
   { prefix: "lock rule", topic: "locks", page: "protocol-locks.md", anchor: "lock-rules" },
+  { prefix: "stop rule", topic: "stopped machines", page: "protocol-stops.md", anchor: "stop-rules" },
 ] as const;
 
 function readRuleNumbers(root: string, page: string): readonly number[] {

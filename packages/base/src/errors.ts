@@ -31,6 +31,7 @@ export type Code =
   | "TOO_STALE"
   | "BURNT"
   | "REFUSED"
+  | "MACHINE_STOPPED"
   // The request was applied, and the state machine threw. This result is final.
   | "MACHINE_FAULT"
   // Registers and actors.
@@ -95,6 +96,7 @@ export const ERROR_CLASSES: { readonly [C in Code]: ErrorClass } = {
   TOO_STALE: "unavailable",
   BURNT: "other",
   REFUSED: "other",
+  MACHINE_STOPPED: "stopped",
   MACHINE_FAULT: "other",
   NO_QUORUM: "other",
   NO_WORKER: "other",
@@ -374,6 +376,10 @@ const MEANINGS: { readonly [C in Code]: Explanation } = {
   REFUSED: [
     "A method, a reducer or an actor has refused the call, or the room's effects have piled up. Nothing was changed.",
     "Read the reason in the message, or in detail.reason.",
+  ],
+  MACHINE_STOPPED: [
+    "The replicas of this state machine differ, so the cluster has stopped it. All else goes on.",
+    "Correct the machine, check its state, and run quorate machine resume.",
   ],
   MACHINE_FAULT,
   NO_QUORUM: [

@@ -177,7 +177,7 @@ export type { RowMemory } from "./rows/row-table.ts";
 export { countSealedValues } from "./state/state-codec.ts";
 export type { ActiveMachine } from "./step/active-machines.ts";
 export { applyCommand, refuseVersion } from "./step/apply-command.ts";
-export { type Verdict, beginCommand, callMachine, judgePart } from "./step/call.ts";
+export { type Verdict, beginCommand, callMachine, isSkip, judgePart } from "./step/call.ts";
 export { advanceFor } from "./step/clock-step.ts";
 export { decodeCommand, decodeGuarded } from "./step/command-decoding.ts";
 export { rowsOf } from "./step/prefetch.ts";
@@ -192,3 +192,14 @@ export {
   plainCommandOf,
   withSortedFields,
 } from "./contract/idempotent-call.ts";
+export {
+  describeStop,
+  type MachineStop,
+  type MachineStops,
+  machineStopped,
+  NO_KEEPER,
+  STOP_CAUSES,
+  type StopCause,
+  type Suspect,
+} from "./contract/stops.ts";
+export { orderActivation, type StopOrder } from "./stops/orders.ts";

@@ -146,6 +146,14 @@ export const peerMessages: Readonly<Record<PeerMessage["kind"], fc.Arbitrary<Pee
     wantsAnswer: fc.boolean(),
     isInDoubt: fc.boolean(),
   }),
+  standing: record({
+    kind: of("standing"),
+    round: natural,
+    mayKeep: fc.boolean(),
+    suspects: fc.array(
+      record({ machine: fc.string(), cause: fc.constantFrom("replicas", "node-js", "replay"), revisionFrom: natural }),
+    ),
+  }),
   "details-wanted": record({ kind: of("details-wanted"), slot: natural, machine: fc.string(), from: natural }),
   details: record({
     kind: of("details"),

@@ -13,6 +13,7 @@ export const FINAL_CODES: ReadonlySet<Code> = new Set<Code>([
   "MEMORY_FULL",
   "MACHINE_FAULT",
   "REFUSED",
+  "MACHINE_STOPPED",
   "BURNT",
   "RELEASED",
   "SESSION_ENDED",

@@ -138,6 +138,8 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
   #pauses = new Map<string, number>();
   /** The same for skipped deliveries, by `GROUP:ID`. */
   #skipped = new Map<string, number>();
+  /** Null until this machine has joined a log. */
+  #machines: ActiveMachines | null = null;
   /** The delivery that runs, or whose call has failed and waits to be skipped. */
   #delivery: Delivery | null = null;
   #version: number;
@@ -183,9 +185,14 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
     const exchange =
       this.#delivery === null || this.#version < BUDGETS_SINCE ? undefined : exchangeAfter(this.#delivery);
     const ids = effects.map((effect) => outbox.add(effect, null, revision, exchange));
+    const sender =
+      effects.length === 0 ? null : (this.#machines?.find(routeOf(effects[0]!.channel)[0])?.account ?? null);
+    const tally = sender?.tally ?? 0;
+    for (const { channel, bytes } of effects) sender?.addOutput(channel, bytes);
     this.#entangle();
     this.#wake();
     return () => {
+      if (sender !== null) sender.tally = tally;
       for (const id of ids.toReversed()) outbox.remove(id);
       outbox.lastId = lastId;
       // A replica that skips the command must reach the same state.
@@ -222,6 +229,7 @@ export class EffectsMachine implements SystemMachine<EffectsShape>, EffectOutbox
 
   joinLog(log: ActiveMachines): void {
     log.outbox = this;
+    this.#machines = log;
   }
 
   readonly inner: typeof innerOfEffect = innerOfEffect;

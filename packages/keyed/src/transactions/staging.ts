@@ -7,7 +7,9 @@ import {
   beginCommand,
   CallFailure,
   callMachine,
+  describeStop,
   type Draft,
+  isSkip,
   judgePart,
   type MachineCall,
   machineNameOf,
@@ -133,8 +135,10 @@ export class Staging {
     const { machines } = this.#step;
     const decoded = beginCommand(this.#step, active, this.#request, part.command);
     if (decoded === null) throw new SkippedPart();
-    if ("reason" in decoded)
+    if ("reason" in decoded) {
+      this.#addOutput(active, "BAD_COMMAND");
       throw new Aborted({ cause: "BAD_COMMAND", part: part.index, reason: "", thrown: decoded.reason });
+    }
     if (!this.#positionsDecide || decoded.position === null || !machines.owns(decoded.position)) {
       const spans = sharding!.spansOfCommand(decoded.command);
       for (const access of accessesOf(name, spans)) this.accesses.push(access);
@@ -165,7 +169,11 @@ export class Staging {
     };
     try {
       if (this.#isAlone) this.prepared.push({ machine, commit: this.#prepare(active, run) });
-      else this.changes.push({ machine, bytes: active.shardable!.stage(this.#step.at(active), run) });
+      else {
+        const bytes = active.shardable!.stage(this.#step.at(active), run);
+        this.changes.push({ machine, bytes });
+        this.#addOutput(active, "staged", bytes);
+      }
       return null;
     } catch (error) {
       if (error instanceof SkippedPart || error instanceof CallFailure) throw error;
@@ -192,10 +200,21 @@ export class Staging {
     if (part.kind !== "command") return;
     this.part = part.index;
     const bytes = callMachine(this.#step, active, this.#request, command, draft, this.#resultBytesLeft);
-    if ("kind" in bytes) throw new Aborted(this.#abortFor(bytes));
+    if ("kind" in bytes) {
+      if (!isSkip(bytes)) this.#addOutput(active, "reason" in bytes ? bytes.reason : bytes.kind);
+      throw new Aborted(this.#abortFor(bytes));
+    }
+    this.#addOutput(active, "", bytes);
     if (part.expected !== null && sameBytes(bytes, part.expected) === part.isNegated) throw this.#aborted("unmet");
     this.#resultBytesLeft -= bytes.length;
     this.results.push({ index: part.index, bytes });
+  }
+
+  /** An aborted part leaves no trace in its machine. Only the tally then shows why replicas differ (stop rule 2). */
+  #addOutput({ account, definition }: ActiveMachine, kind: string, bytes?: Uint8Array): void {
+    if (account === null) return;
+    this.#step.noteChange(definition.name);
+    this.#step.addOutput(account, kind, bytes);
   }
 
   #abortFor(verdict: Verdict): LocalAbort {
@@ -234,6 +253,8 @@ export function findShardable(machines: ActiveMachines, address: string, part: n
   const active = machines.find(name);
   if (active === undefined)
     throw new Aborted({ cause: "UNKNOWN_MACHINE", part, reason: `there is no machine "${name}"` });
+  if (active.account?.stop)
+    throw new Aborted({ cause: "MACHINE_STOPPED", part, reason: describeStop(active.account.stop) });
   if (machineVersionOf(address) > active.version)
     throw new Aborted({
       cause: "NOT_ACTIVE",

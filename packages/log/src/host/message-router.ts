@@ -107,6 +107,7 @@ export class MessageRouter {
         break;
       case "progress":
       case "audit":
+      case "standing":
       case "details-wanted":
       case "details":
       case "bytes-wanted":

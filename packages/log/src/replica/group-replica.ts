@@ -270,6 +270,11 @@ export class GroupReplica implements Replica {
     this.#parts.inbox.add(() => this.#parts.upgrades.activate(force, done));
   }
 
+  resumeMachine(machine: string, done: Done): void {
+    if (this.#failure !== null) return this.#context.callbacks.refuse(done, refusalAfter(this.#failure));
+    this.#parts.inbox.add(() => this.#parts.orders.resume(machine, done));
+  }
+
   stepDown(): void {
     this.#parts.inbox.add(() => this.#engine.stepDown());
   }
@@ -532,7 +537,7 @@ export class GroupReplica implements Replica {
 
   /** Runs the parts that follow the state: upgrades, audits, repair, retention, checkpoints and reads. */
   #keepUp(nowMs: number): void {
-    const { view, batcher, rounds, upgrades, health, audits, repair } = this.#parts;
+    const { view, batcher, rounds, upgrades, health, audits, doubts, orders, repair } = this.#parts;
     const { entrySupplier, digestExchange, checkpoints, logClock } = this.#parts;
     const { retention } = this.#context;
     // Only now `view` has the present members, and all of them must support a new version.
@@ -544,6 +549,8 @@ export class GroupReplica implements Replica {
     logClock.useMembership(view.membership.slot);
     entrySupplier.send();
     audits.endTurn();
+    doubts.turn(nowMs);
+    orders.turn(nowMs);
     repair.turn(nowMs);
     digestExchange.send(nowMs);
     retention.turn(nowMs);
@@ -602,6 +609,7 @@ export class GroupReplica implements Replica {
     this.#context.auditBudget.remove(this.group);
     if (error === null) this.#parts.repair.close();
     upgrades.stopLeading();
+    this.#parts.orders.refuseAll();
     entrySupplier.close();
     checkpoints.close();
     this.store.close();

@@ -22,5 +22,7 @@ export function findUpkeepMs(parts: ReplicaParts, { retention }: ReplicaContext,
     retention.dueMs,
     parts.audits.dueMs,
     parts.repair.dueMs,
+    parts.doubts.dueMs,
+    parts.orders.dueMs,
   );
 }

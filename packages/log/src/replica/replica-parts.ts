@@ -16,6 +16,8 @@ import { Health } from "./apply/health.ts";
 import { Audits } from "./audit/audits.ts";
 import { Repair, type RepairParts } from "./repair/repair.ts";
 import { ReplayCheck } from "./audit/replay-check.ts";
+import { Doubts } from "./stops/doubts.ts";
+import { StopOrders } from "./stops/stop-orders.ts";
 import { SkipAgreement } from "./apply/skip-agreement.ts";
 import { FullDiskPolicy } from "./requests/full-disk.ts";
 import { NodeReports } from "./context/heard-nodes.ts";
@@ -63,6 +65,8 @@ export interface ReplicaParts {
   readonly queue: ApplyQueue;
   readonly health: Health;
   readonly audits: Audits;
+  readonly doubts: Doubts;
+  readonly orders: StopOrders;
   readonly repair: Repair;
   readonly counters: Counters;
 }
@@ -84,7 +88,10 @@ export function createReplicaParts(
     if (entry.kind === "members") checkpoints.membersApplied(entry.slot);
     if (entry.kind === "batch" && entry.origin === batcher.openBallot) batcher.batchApplied(tookEffect);
     digests.recordDigest(entry.slot, applier.digest);
-    if (entry.kind === "batch" && tookEffect) audits.batchApplied(entry);
+    if (entry.kind === "batch" && tookEffect) {
+      doubts.batchApplied(entry);
+      audits.batchApplied(entry);
+    }
     repair.entryApplied(entry.slot);
     observer?.applied(entry, tookEffect, applier.composite);
   };
@@ -105,7 +112,7 @@ export function createReplicaParts(
     applier.composite.needsDates === true ? Math.max(0, Math.floor(context.clock.wallMs())) : undefined,
   );
   const reads = createReads(context, view, applier, () => parts);
-  const upgrades = createUpgrades(context, view, applier, () => repair);
+  const upgrades = createUpgrades(context, view, applier, () => parts);
   const snapshotRequests = new SnapshotRequests(context);
   const { heardNodes, diskShortage } = context;
   const fullDisk = new FullDiskPolicy({ group, node, engine, directory, heardNodes, diskShortage });
@@ -120,21 +127,14 @@ export function createReplicaParts(
   const shared = { context, engine, view, ...requestParts, dispatcher, applier, health: new Health() };
   const digestExchange = new DigestExchange(context, view, applier);
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
-  const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
+  const keepers = createStateKeepers(stateParts, durable);
+  const { checkpoints, queue, repair, doubts } = keepers;
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });
   const rounds = new EngineRounds({ ...stateParts, queue, logClock, entrySupplier, upgrades });
   const shortcut = new Shortcut(context, engine);
   const memoryPause = new MemoryPause({ context, engine, view, applier, queue, checkpoints, shortcut });
   const serving = { admission, rounds, entrySupplier, fullDisk, memoryPause, shortcut, upgrades };
-  const parts: ReplicaParts = {
-    ...stateParts,
-    ...serving,
-    logClock,
-    nodeReports,
-    checkpoints,
-    queue,
-    repair,
-  };
+  const parts: ReplicaParts = { ...stateParts, ...serving, ...keepers, logClock, nodeReports };
   return parts;
 }
 
@@ -163,12 +163,13 @@ function createSend(
 
 /** Creates the parts that apply entries to the state, save it and repair it. */
 function createStateKeepers(
-  parts: Omit<RepairParts, "queue" | "agreement" | "checkpoints" | "replayCheck"> &
+  parts: Omit<RepairParts, "queue" | "agreement" | "checkpoints" | "replayCheck" | "doubts" | "orders"> &
+    Pick<ReplicaParts, "batcher"> &
     Pick<ApplyQueueParts, "dispatcher"> &
     Pick<CheckpointParts, "snapshotRequests">,
   durable: DurableState,
-): Pick<ReplicaParts, "checkpoints" | "queue" | "repair"> {
-  const { context, applier, health, dispatcher, membershipHistory, audits, view } = parts;
+): Pick<ReplicaParts, "checkpoints" | "queue" | "repair" | "doubts" | "orders"> {
+  const { context, applier, health, dispatcher, membershipHistory, audits, view, batcher, watches } = parts;
   const agreement = new SkipAgreement(context, durable);
   const queue = new ApplyQueue({
     context,
@@ -185,7 +186,7 @@ function createStateKeepers(
   const checkpoints = new Checkpoints(
     {
       ...parts,
-      isSuspect: () => !health.isIntact || audits.isSuspect || replayCheck?.isPending === true,
+      isSuspect: () => !health.isIntact || audits.isSuspect || doubts.isInDoubt || replayCheck?.isPending === true,
       onSaved: (slot) => {
         agreement.checkpointed(slot);
         if (view.leader === context.node) audits.plan.auditAll();
@@ -195,8 +196,20 @@ function createStateKeepers(
     durable,
   );
   const replayCheck = context.applied && new ReplayCheck(context, context.applied, applier, agreement.startSlot);
-  const repair: Repair = new Repair({ ...parts, queue, agreement, checkpoints, replayCheck });
-  return { checkpoints, queue, repair };
+  const doubts: Doubts = new Doubts({
+    ...parts,
+    startSlot: agreement.startSlot,
+    isCurrent: () =>
+      !queue.isReplaying && health.state.kind === "well" && !audits.hasUncheckedSeal && replayCheck?.isPending !== true,
+    onChanged: () => orders.turn(context.clock.nowMs()),
+    onUnreadable: () => watches.closeAll(),
+    onKeeper: (slot) => checkpoints.request(slot, "keeper"),
+    fetch: (difference, peer) => repair.diverge(difference, peer, true),
+  });
+  const orders = new StopOrders({ context, view, audits, doubts, openBallot: () => batcher.openBallot });
+  batcher.orders = orders;
+  const repair: Repair = new Repair({ ...parts, queue, agreement, checkpoints, replayCheck, doubts, orders });
+  return { checkpoints, queue, repair, doubts, orders };
 }
 
 function createAudits(context: ReplicaContext, view: EngineView, applier: Applier, parts: () => ReplicaParts): Audits {
@@ -207,6 +220,12 @@ function createAudits(context: ReplicaContext, view: EngineView, applier: Applie
     hasQueued: (test) => parts().queue.some(test),
     onDiverged: ({ kind, machine, audit, peer }) =>
       parts().repair.diverge({ kind, machine, slotFrom: audits.agreedTo + 1, slotTo: audit.slot }, peer),
+    doubts: {
+      isRefuted: () => parts().doubts.isRefuted,
+      raise: (dissent) => parts().doubts.raise(dissent),
+      agreed: (slot) => parts().doubts.agreed(slot),
+      majorityAgreed: (round) => parts().orders.majorityAgreed(round),
+    },
   });
   return audits;
 }
@@ -244,7 +263,12 @@ function createReads(context: ReplicaContext, view: EngineView, applier: Applier
   });
 }
 
-function createUpgrades(context: ReplicaContext, view: EngineView, applier: Applier, repair: () => Repair): Upgrades {
+function createUpgrades(
+  context: ReplicaContext,
+  view: EngineView,
+  applier: Applier,
+  parts: () => ReplicaParts,
+): Upgrades {
   const { group, node, callbacks, upgradesAutomatically, directory, mainMembers } = context;
   return new Upgrades({
     group,
@@ -254,8 +278,9 @@ function createUpgrades(context: ReplicaContext, view: EngineView, applier: Appl
     composite: () => applier.composite,
     members: () => view.membership.members,
     mainMembers,
-    hasFailed: (machine) => repair().failedUpgrades.has(machine),
-    onUnprepared: (machine, version, thrown) => repair().upgradeUnprepared(machine, version, thrown),
+    hasFailed: (machine) => parts().repair.failedUpgrades.has(machine),
+    isDisputed: () => parts().doubts.isInDoubt || (applier.composite.stops?.keeper ?? null) !== null,
+    onUnprepared: (machine, version, thrown) => parts().repair.upgradeUnprepared(machine, version, thrown),
     machinesOf: (member) => directory.announcementOf(member.node, member.incarnation)?.machines ?? null,
     leader: () => view.otherLeader,
   });

@@ -48,6 +48,9 @@ export function replicaState(
     damage: view.damage,
     checkpointError: checkpoints.error,
     halt: parts.repair.halt,
+    stops: composite.stops?.list() ?? [],
+    keeper: composite.stops?.keeper ?? null,
+    isInDoubt: parts.doubts.isInDoubt,
     error,
   };
 }

@@ -1,5 +1,5 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import type { ReadLevel, Reply, SupportedMachine, Watcher } from "@quorate/machine";
+import type { MachineStop, ReadLevel, Reply, SupportedMachine, Watcher } from "@quorate/machine";
 import type {
   Damage,
   MemberChangeOptions,
@@ -92,6 +92,15 @@ export interface ReplicaState {
    * its peers. It still votes, and repairs itself if it can. Null while it serves.
    */
   readonly halt?: QuorateError | null;
+  /** The machines that the log has stopped, because their replicas differ. */
+  readonly stops?: readonly MachineStop[];
+  /**
+   * Until a majority has the same state again after a stop: the node whose state counts, or 0 if none is known to have the
+   * acknowledged one. Otherwise null.
+   */
+  readonly keeper?: number | null;
+  /** Whether this replica knows that its state of a machine differs from another one. It then takes no checkpoint. */
+  readonly isInDoubt?: boolean;
   /** Why the replica stopped permanently; null while it runs. */
   readonly error: QuorateError | null;
 }
@@ -199,6 +208,13 @@ export interface Replica {
    * too. The other nodes cannot serve again until they run a release that supports these versions.
    */
   activate(force: boolean, done: Done): void;
+  /**
+   * Lets a stopped machine run again, with the state that the replicas have settled on. If none of them has the acknowledged
+   * state, that of this node counts. `done` is called once the machine runs, and at once if it is not stopped.
+   *
+   * Errors: `NO_LEADER` means that this node does not lead; ask the leader instead.
+   */
+  resumeMachine?(machine: string, done: Done): void;
   /** Gives up leadership if this node leads. */
   stepDown(): void;
   /** Continues without the standby replicas, if `mark` is still the latest request (see `Engine.fallBack`). */

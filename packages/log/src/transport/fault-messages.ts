@@ -1,3 +1,4 @@
+import type { Suspect } from "@quorate/machine";
 import type { Ballot } from "@quorate/paxos";
 
 /** The states of a {@link Ruling}, in the order in which it can pass through them. */
@@ -53,6 +54,16 @@ export interface AuditReport {
   readonly isInDoubt: boolean;
 }
 
+/** What a replica tells its leader while it objects, or while a dispute needs it as the keeper (stop rules 4 and 6). */
+export interface Standing {
+  readonly kind: "standing";
+  /** The last round that the sender has applied. */
+  readonly round: number;
+  readonly mayKeep: boolean;
+  /** The machines that must be stopped. */
+  readonly suspects: readonly Suspect[];
+}
+
 /**
  * Requests checksums of single keys of `machine` after `slot`, from key number `from` on. If
  * `machine` is empty, requests the digests of the results after each slot from `from` on.
@@ -91,4 +102,4 @@ export interface LentBytes {
 }
 
 /** The messages by which replicas deal with failed steps, with states that differ, and with damage. */
-export type FaultMessage = Progress | AuditReport | DetailsWanted | Details | BytesWanted | LentBytes;
+export type FaultMessage = Progress | AuditReport | Standing | DetailsWanted | Details | BytesWanted | LentBytes;

@@ -1,12 +1,14 @@
-/** Applies the activations of a batch: a machine joins the log, a version comes into force, or a timeline begins. */
+/** Applies the activations of a batch: a machine joins the log, a version comes into force, a timeline begins, or a machine is stopped. */
 import { ignoreRejection } from "@quorate/base";
 import type { Activation } from "../contract/batch.ts";
 import { rulesOf } from "../contract/log-rules.ts";
 import { CallFailure, skippedCall } from "../contract/machine-calls.ts";
 import { runRestore } from "../contract/restore-faults.ts";
 import { SESSION_MACHINE } from "../session/command.ts";
-import { notifyOfEndedSessions } from "../step/clock-step.ts";
+import type { ActiveMachine } from "../step/active-machines.ts";
+import { notifyOfEndedSession, notifyOfEndedSessions } from "../step/clock-step.ts";
 import type { Step } from "../step/step.ts";
+import { decodeOrder, ORDER_ACTIVATION, type StopOrder } from "../stops/orders.ts";
 import { readTimelineStart, TIMELINE_ACTIVATION } from "./timeline.ts";
 
 /**
@@ -15,6 +17,7 @@ import { readTimelineStart, TIMELINE_ACTIVATION } from "./timeline.ts";
  */
 export function activate(step: Step, { machine, version, image }: Activation): void {
   if (machine === TIMELINE_ACTIVATION) return beginTimeline(step, { machine, version, image });
+  if (machine === ORDER_ACTIVATION) return obey(step, decodeOrder(image));
   const versionInForce = step.machines.versions.get(machine);
   if (versionInForce === undefined) {
     return runRestore(machine, () => {
@@ -45,6 +48,20 @@ function restartTimers(step: Step): void {
   }
 }
 
+/** Stops machines, settles a dispute, or resumes a machine (stop rules 5, 6 and 9). */
+function obey(step: Step, order: StopOrder): void {
+  const { machines, position } = step;
+  if (!machines.stops.obey(order, position.revision)) return;
+  position.revision++;
+  step.addToDigest();
+  for (const active of machines.all) {
+    const missed = active.account === null ? null : machines.stops.resume(active.account);
+    if (missed === null) continue;
+    for (const id of missed.endedSessions) notifyOfEndedSession(step, active, id);
+    if (missed.survivingRevision !== null) notifyMachineOfLoss(step, active, missed.survivingRevision);
+  }
+}
+
 /** The first step after a failover (standby rule 10). */
 function beginTimeline(step: Step, activation: Activation): void {
   const { machines } = step;
@@ -72,12 +89,15 @@ function beginTimeline(step: Step, activation: Activation): void {
 export function notifyOfLoss(step: Step, survivingRevision: number, lacksStandby: boolean): void {
   const { machines } = step;
   machines.hasLostAll = machines.all.length === 0;
-  for (const active of machines.all) {
-    if (active.machine.entriesLost === undefined) continue;
-    step.runCatching(active, "advance", () => active.machine.entriesLost!(step.at(active), survivingRevision));
-  }
+  for (const active of machines.all) notifyMachineOfLoss(step, active, survivingRevision);
   if (machines.rules.appendsToLogs) machines.outbox?.skipLostIds();
   if (lacksStandby) machines.ranges?.noteMissingReceipts();
+}
+
+function notifyMachineOfLoss(step: Step, active: ActiveMachine, survivingRevision: number): void {
+  if (active.machine.entriesLost === undefined) return;
+  if (active.account?.stop) active.account.stop.missed.survivingRevision ??= survivingRevision;
+  else step.runCatching(active, "advance", () => active.machine.entriesLost!(step.at(active), survivingRevision));
 }
 
 function upgrade(step: Step, name: string, version: number, input: Uint8Array | undefined): void {

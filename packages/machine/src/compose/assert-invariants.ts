@@ -8,11 +8,12 @@ import { machinesOf } from "./compose.ts";
  * @throws StateInvariantError for the first invariant that does not hold.
  */
 export function assertStateInvariants(composite: Composite): void {
-  const { table, firstCalls, all, versions, rowTables } = machinesOf(composite);
+  const { table, firstCalls, all, versions, rowTables, stops } = machinesOf(composite);
   // A log of the first release follows other rules, until its first activation.
   if (versions.size === 0) return;
   table.assertInvariants(composite);
   firstCalls.assertInvariants(composite);
+  stops.assertInvariants();
   for (const rows of rowTables) rows.assertInvariants();
   for (const { definition, machine, version } of all) {
     must(versions.get(definition.name) === version, "a machine runs at the version in force", definition.name);

@@ -4,7 +4,7 @@
  *
  * A batch is applied in this order:
  * 1. Log time advances to the stamp of the batch.
- * 2. Activations add machines, upgrade them, or record a failover (`activations.ts`).
+ * 2. Activations add machines, upgrade, stop or resume them, or record a failover (`activations.ts`).
  * 3. Whatever is due expires (`step/clock-step.ts`).
  * 4. Each command passes its session (`step/requests.ts`), and then reaches its machine (`step/apply-command.ts`).
  *
@@ -47,6 +47,7 @@ import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { SessionTable } from "../session/table.ts";
 import type { Image, MachineDefinition, Restore, Shape, StateMachine, Watcher } from "../contract/state-machine.ts";
+import type { MachineStops } from "../contract/stops.ts";
 import type { ImportTarget } from "../contract/import-target.ts";
 import { mayHaveEmptyKey } from "../contract/import-target.ts";
 import { traceItems, traceWork } from "../contract/traced-work.ts";
@@ -70,7 +71,8 @@ const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
  * - a clock step, in which sessions and data expire
  * - the expiry of data that a command concerns, if the clock step has left it (`advanceFor`)
  *
- * A refused command and a repeated result take no revision.
+ * A refused command and a repeated result take no revision. But no machine of the application may decide about revisions:
+ * its commands take theirs whatever their outcome, and if it has timers, so does the clock step of every batch.
  *
  * @param definitions - the machines that this program supports. The log decides which of them it
  * has, and at which version. Before its first batch, a log has no machines.
@@ -164,6 +166,10 @@ class ComposedMachine implements Composite {
     return this.#activeMachines.supported;
   }
 
+  get stops(): MachineStops {
+    return this.#activeMachines.stops;
+  }
+
   get needsDates(): boolean {
     return this.#hasReducers && rulesOf(this.versions.get(SESSION_MACHINE) ?? 0).guardsReducers;
   }
@@ -216,6 +222,7 @@ class ComposedMachine implements Composite {
   query(machine: string, query: Uint8Array, waitsUpTo: number = 0): Uint8Array {
     if (machine === SESSION_MACHINE) return decodeRequest(machine, () => listSessions(this.#table, query));
     const active = this.#activeMachines.get(machine);
+    if (active.account !== null) this.#activeMachines.stops.requireReadable(machine);
     const { ranges } = this.#activeMachines;
     if (ranges !== null) ranges.readWaitsUpTo = waitsUpTo;
     try {
@@ -234,6 +241,7 @@ class ComposedMachine implements Composite {
 
   watch(machine: string, request: Uint8Array, wake: () => void, waitsUpTo: number = 0): Watcher<Uint8Array> {
     const active = this.#activeMachines.get(machine);
+    if (active.account !== null) this.#activeMachines.stops.requireReadable(machine);
     return (
       this.#queryWatches.open(active, request, wake, waitsUpTo) ??
       openWatch(this.#activeMachines, active, request, wake, waitsUpTo, this.#step.noteFault)
@@ -320,7 +328,8 @@ class ComposedMachine implements Composite {
   }
 
   listHistories(): readonly MachineHistory[] {
-    return this.#activeMachines.all.flatMap(({ definition: { name, codecs }, machine }) => {
+    return this.#activeMachines.all.flatMap(({ definition: { name, codecs }, machine, account }) => {
+      if (account?.stop) return [];
       try {
         const history = ignoreRejection(machine.history?.());
         if (history === undefined) return [];
@@ -338,7 +347,8 @@ class ComposedMachine implements Composite {
 
   dueMs(): number {
     let dueMs = Math.min(this.#table.dueMs(), this.#activeMachines.firstCalls.dueMs());
-    for (const { definition, machine } of this.#activeMachines.all) {
+    for (const { definition, machine, account } of this.#activeMachines.all) {
+      if (account?.stop) continue;
       try {
         dueMs = Math.min(dueMs, ignoreRejection(machine.dueMs?.() ?? Infinity));
       } catch (error) {
@@ -362,17 +372,21 @@ class ComposedMachine implements Composite {
 
   freezeMachines(all: boolean): readonly FrozenMachine[] {
     if (this.#oldLog !== null) return [];
+    const isDisputed = (account: ActiveMachine["account"]): boolean => account !== null && this.stops.keeper !== null;
     const machines = this.#activeMachines.all
-      .filter(({ definition }) => all || this.#settings.auditedOften.has(definition.name))
+      .filter(
+        ({ definition, account }) => all || isDisputed(account) || this.#settings.auditedOften.has(definition.name),
+      )
       .map((active) => ({
         name: active.definition.name,
         image: createFaultReportingImage(active, this.#noteImageFault),
         parts: this.#rows.isWhole ? this.#freezeParts(active) : null,
         sums: this.#rows.freezeSums(active),
+        tally: active.account?.tally,
       }));
     if (!all) return machines;
-    const { versions, timeline, locksFromMs, firstCalls } = this.#activeMachines;
-    const sessions = { table: this.#table, versions, all: [], timeline, locksFromMs, firstCalls };
+    const { versions, timeline, locksFromMs, firstCalls, stops } = this.#activeMachines;
+    const sessions = { table: this.#table, versions, all: [], timeline, locksFromMs, firstCalls, stops };
     const image = compositeImage(this, sessions, this.#noteImageFault);
     return [...machines, { name: SESSION_MACHINE, image, parts: null }];
   }

@@ -50,6 +50,8 @@ const IMAGE_FORMAT = 1;
 const FORMAT_WITH_TIMELINE = 2;
 /** The format of a log with a `FirstCallTable` that is not empty. Its head also has the number of generations. */
 const FORMAT_WITH_KEYS = 3;
+/** The format of a log whose `StopTable` is not empty. Its head also has the bytes of that table. */
+const FORMAT_WITH_STOPS = 4;
 /**
  * Size of the chunks in which the images of the machines are read. Each chunk becomes one record.
  * So the size must be constant, or equal states would not give equal bytes.
@@ -80,7 +82,8 @@ type HeadItems = readonly [
 ];
 type Head = readonly [format: number, ...HeadItems];
 type TimelineHead = readonly [...Head, timeline: number, locksFromMs: number, hasLostAll: boolean];
-type FullHead = readonly [...TimelineHead, generationCount: number];
+type KeysHead = readonly [...TimelineHead, generationCount: number];
+type FullHead = readonly [...KeysHead, stops: Uint8Array];
 const headChecks = [
   checkNatural,
   checkTimeMs,
@@ -94,28 +97,32 @@ const timelineChecks = [...headChecks, checkNatural, checkTimeMs, checkBoolean] 
 const timelineHeadCodec: Codec<TimelineHead> = tupleCodec(
   checkTuple(checkOneOf(FORMAT_WITH_TIMELINE), ...timelineChecks),
 );
-const fullHeadCodec: Codec<FullHead> = tupleCodec(
+const keysHeadCodec: Codec<KeysHead> = tupleCodec(
   checkTuple(checkOneOf(FORMAT_WITH_KEYS), ...timelineChecks, checkNatural),
+);
+const fullHeadCodec: Codec<FullHead> = tupleCodec(
+  checkTuple(checkOneOf(FORMAT_WITH_STOPS), ...timelineChecks, checkNatural, checkBytes(NUMBER_MAX)),
 );
 
 /** Decodes the head, which is the first record of every image. */
 function decodeHead(bytes: Uint8Array): FullHead {
   const format = readFormat(bytes);
-  if (format === FORMAT_WITH_KEYS) return decodeRecord(fullHeadCodec, bytes);
-  if (format === FORMAT_WITH_TIMELINE) return [...decodeRecord(timelineHeadCodec, bytes), 0];
-  return [...decodeRecord(headCodec, bytes), 0, 0, false, 0];
+  if (format === FORMAT_WITH_STOPS) return decodeRecord(fullHeadCodec, bytes);
+  if (format === FORMAT_WITH_KEYS) return [...decodeRecord(keysHeadCodec, bytes), EMPTY];
+  if (format === FORMAT_WITH_TIMELINE) return [...decodeRecord(timelineHeadCodec, bytes), 0, EMPTY];
+  return [...decodeRecord(headCodec, bytes), 0, 0, false, 0, EMPTY];
 }
 
 /** Returns the head for a restored cluster, which begins with `revision` and in timeline 0. */
 export function restoredHeadRecord(bytes: Uint8Array, revision: number): Uint8Array {
-  const [, , logTimeMs, digest, limits, sessionCount, machines, , , hasLostAll, generationCount] = decodeHead(bytes);
-  return encodeHead([revision, logTimeMs, digest, limits, sessionCount, machines], 0, 0, hasLostAll, generationCount);
+  const [, , logTimeMs, digest, limits, sessionCount, machines, , , ...rest] = decodeHead(bytes);
+  return encodeHead([revision, logTimeMs, digest, limits, sessionCount, machines], 0, 0, ...rest);
 }
 
 /** Returns the head of a log that has not begun, with the session limits of another one. */
 export function emptyHeadRecord(other: Uint8Array, hasLostAll: boolean): Uint8Array {
   const [, , , , limits] = decodeHead(other);
-  return encodeHead([0, 0, 0, limits, 0, []], 0, 0, hasLostAll, 0);
+  return encodeHead([0, 0, 0, limits, 0, []], 0, 0, hasLostAll, 0, EMPTY);
 }
 
 function encodeHead(
@@ -124,9 +131,11 @@ function encodeHead(
   locksFromMs: number,
   hasLostAll: boolean,
   generationCount: number,
+  stops: Uint8Array,
 ): Uint8Array {
-  if (generationCount > 0)
-    return fullHeadCodec.encode([FORMAT_WITH_KEYS, ...items, timeline, locksFromMs, hasLostAll, generationCount]);
+  const withKeys = [...items, timeline, locksFromMs, hasLostAll, generationCount] as const;
+  if (stops.length > 0) return fullHeadCodec.encode([FORMAT_WITH_STOPS, ...withKeys, stops]);
+  if (generationCount > 0) return keysHeadCodec.encode([FORMAT_WITH_KEYS, ...withKeys]);
   return timeline === 0 && !hasLostAll
     ? headCodec.encode([IMAGE_FORMAT, ...items])
     : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs, hasLostAll]);
@@ -198,7 +207,7 @@ const settlementCodec: Codec<SettlementTuple> = tupleCodec(
 export function compositeImage(
   position: LogPosition,
   machines: Pick<ActiveMachines, "table" | "versions" | "all"> &
-    Partial<Pick<ActiveMachines, "timeline" | "locksFromMs" | "hasLostAll" | "firstCalls">>,
+    Partial<Pick<ActiveMachines, "timeline" | "locksFromMs" | "hasLostAll" | "firstCalls" | "stops">>,
   onFault: (machine: string, error: unknown) => void,
   rowTables: readonly RowTable[] = [],
 ): Image {
@@ -207,7 +216,8 @@ export function compositeImage(
   const sessions = table.freeze();
   const images = all.map((active) => createFaultReportingImage(active, onFault));
   const items = [revision, logTimeMs, digest, limitsList(table.limits), sessions.length, [...versions]] as const;
-  const headRecord = encodeHead(items, timeline, locksFromMs, hasLostAll, firstCalls?.generationCount ?? 0);
+  const stops = machines.stops?.encode() ?? EMPTY;
+  const headRecord = encodeHead(items, timeline, locksFromMs, hasLostAll, firstCalls?.generationCount ?? 0, stops);
   const generations = firstCalls?.freeze() ?? [];
   const tables = rowTables.map((each) => ({ name: each.name, ...each.freezeAll() }));
   function* encodeAll(): Generator<Uint8Array, void> {
@@ -349,6 +359,7 @@ class ImageReader {
   #readHead(bytes: Uint8Array): void {
     const [, revision, logTimeMs, digest, limits, sessionCount, machines, ...rest] = decodeHead(bytes);
     [this.#machines.timeline, this.#machines.locksFromMs, this.#machines.hasLostAll, this.#generationsLeft] = rest;
+    this.#machines.stops.restore(rest[4]);
     // The first release had no machine "session", and no limit for the size of one result.
     const isOldLog = machines.length > 0 && machines.every(([name]) => name !== SESSION_MACHINE);
     const isOldFormat = isOldLog && limits.length === LIMIT_NAMES.length - 1;
@@ -418,11 +429,11 @@ function readFormat(bytes: Uint8Array): unknown {
     throw corruptImage("its head cannot be decoded", cause);
   }
   const format: unknown = Array.isArray(value) ? value[0] : undefined;
-  if (typeof format === "number" && format > FORMAT_WITH_KEYS) {
+  if (typeof format === "number" && format > FORMAT_WITH_STOPS) {
     throw new QuorateError(
       "LOG_NEWER",
-      `Restoring an image: it is of format ${format}, this node knows formats up to ${FORMAT_WITH_KEYS}. Start the newer program.`,
-      { outcome: "not-applied", detail: { format, formatMax: FORMAT_WITH_KEYS } },
+      `Restoring an image: it is of format ${format}, this node knows formats up to ${FORMAT_WITH_STOPS}. Start the newer program.`,
+      { outcome: "not-applied", detail: { format, formatMax: FORMAT_WITH_STOPS } },
     );
   }
   return format;

@@ -5,6 +5,7 @@ import type { LogRows, RowSums } from "../rows/row-machine.ts";
 import type { RowFiles } from "../rows/stored-rows.ts";
 import type { StateHistory } from "./capabilities.ts";
 import type { Image, Restore, Watcher } from "./state-machine.ts";
+import type { MachineStops } from "./stops.ts";
 
 /**
  * The final outcome of one request in the log. The log keeps the settlement until the client has
@@ -48,6 +49,8 @@ export interface FrozenMachine {
   readonly parts: Iterable<readonly [key: string, bytes: Uint8Array]> | null;
   /** Stands for the rows that `image` leaves out. */
   readonly sums?: RowSums | undefined;
+  /** Present if the log could stop this machine (stop rule 2). */
+  readonly tally?: number | undefined;
 }
 
 /**
@@ -72,7 +75,7 @@ export interface Composite {
    * Sends an encoded query to `machine` and returns the encoded answer.
    *
    * @throws QuorateError `NOT_FORMED` if the log has no machines yet, `UNKNOWN_MACHINE` if it does
-   * not have this machine, `BAD_COMMAND` if the machine cannot answer the query, or `TOO_LARGE` if
+   * not have this machine, `MACHINE_STOPPED` if it has stopped it, `BAD_COMMAND` if the machine cannot answer the query, or `TOO_LARGE` if
    * the answer has more than `SessionLimits.resultBytesMax` bytes.
    * @param waitsUpTo - if the keys are reserved, the query throws `OVERLOADED`. A read of one key ignores
    * transactions that have reserved it after this revision. With the default of 0, no query waits.
@@ -118,6 +121,8 @@ export interface Composite {
    * @param all - whether to include the sessions, and the machines that are not `auditedOften`.
    */
   freezeMachines?(all: boolean): readonly FrozenMachine[];
+  /** The machines of the application that the log has stopped, because their replicas differ. */
+  readonly stops?: MachineStops;
   /** Whether the leader must give each batch a date (see `Batch.dateMs`). */
   readonly needsDates?: boolean;
   /** Rises whenever the state of a machine in `ComposeOptions.auditedOften` may have changed. */

@@ -13,8 +13,12 @@ export function digestReply(digest: number, request: RequestId, settlement: Sett
   const { error, bytes } = settlement;
   digest = digestInteger(digest, request.session);
   digest = digestInteger(digest, request.number);
-  digest = digestInteger(digest, settlement.revision);
-  for (let index = 0; index < error.length; index++) digest = mix(digest, error.charCodeAt(index));
+  return digestOutput(digestInteger(digest, settlement.revision), error, bytes);
+}
+
+/** Returns the digest after one more result, refusal or effect. `kind` tells these apart. */
+export function digestOutput(digest: number, kind: string, bytes: Uint8Array): number {
+  for (let index = 0; index < kind.length; index++) digest = mix(digest, kind.charCodeAt(index));
   digest = mix(digest, bytes.length);
   return mix(digest, crc32c(bytes)) >>> 0;
 }

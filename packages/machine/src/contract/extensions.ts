@@ -25,6 +25,7 @@ export interface ReducerNeeds {
   readonly dates?: boolean;
   readonly effects?: boolean;
   readonly timer?: { readonly fire: unknown; readonly dueDateMs?: unknown };
+  readonly sessionEnded?: unknown;
   readonly query?: unknown;
 }
 

@@ -7,7 +7,7 @@
  *
  * A new kind of command needs no row. It states its version in its `commandUnion`.
  */
-export const LOG_VERSION_MAX = 11;
+export const LOG_VERSION_MAX = 12;
 
 const LOG_RULES = {
   /** The log calls `StateMachine.advanceFor` before a command. */
@@ -91,6 +91,8 @@ const LOG_RULES = {
   refusesMissingStates: { since: 11 },
   /** A replica does not replay steps of the application's machines that another major version of Node.js has run (rule 29). */
   replaysUnderSameNodeJs: { since: 11 },
+  /** A machine of the application has a tally, decides about no revision, and can be stopped alone (stop rules 1 to 9). */
+  stopsMachines: { since: 12 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

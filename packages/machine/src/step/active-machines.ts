@@ -32,6 +32,7 @@ import type {
 import { supportedBy, versionError } from "../contract/versions.ts";
 import type { FirstCalls } from "../contract/idempotent-call.ts";
 import { FirstCallTable } from "../session/first-calls.ts";
+import { belongsToApplication, type MachineAccount, StopTable } from "../stops/stop-table.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const MACHINE_METHODS = [
@@ -75,8 +76,12 @@ export interface ActiveMachine {
   /** Null if its commands take no idempotency key. */
   readonly firstCalls: FirstCalls | null;
   readonly tracer?: CallTracer | null;
+  /** Whether its state can say when a clock step is due. Every reducer has `dueMs`, but most are never due. */
+  readonly mayBeDue: boolean;
   /** The version in force. Only `ActiveMachines` changes it. */
   version: number;
+  /** Null for Quorate's own machines, and in a log that cannot stop machines. Only `ActiveMachines` changes it. */
+  account: MachineAccount | null;
 }
 
 /**
@@ -100,6 +105,9 @@ export class ActiveMachines implements MachineContext, LogServices {
   readonly rowTables: RowTable[] = [];
   readonly table: SessionTable;
   readonly firstCalls: FirstCallTable = new FirstCallTable();
+  readonly stops: StopTable = new StopTable();
+  /** Whether every batch has a clock step, because a machine of the application could make one due (stop rule 1). */
+  hasFixedClockSteps = false;
   readonly group: number;
   readonly resultBytesMax: number;
   ranges: LogRanges | null = null;
@@ -137,10 +145,24 @@ export class ActiveMachines implements MachineContext, LogServices {
 
   #setVersion(name: string, version: number): void {
     this.#versions.set(name, version);
-    if (name !== SESSION_MACHINE) return;
-    this.logVersion = version;
-    this.rules = rulesOf(version);
-    for (const { machine } of this.all) machine.onNewLogRules?.();
+    if (name === SESSION_MACHINE) {
+      this.logVersion = version;
+      this.rules = rulesOf(version);
+      for (const { machine } of this.all) machine.onNewLogRules?.();
+    }
+    this.#openAccounts();
+  }
+
+  #openAccounts(): void {
+    if (!rulesOf(this.versions.get(SESSION_MACHINE) ?? 0).stopsMachines) return;
+    for (const active of this.all) {
+      const { name, reducer } = active.definition;
+      if (!belongsToApplication(name)) continue;
+      active.account = this.stops.open(name);
+      this.stops.isInForce = true;
+      // An effect that has failed waits in the outbox for a clock step.
+      this.hasFixedClockSteps ||= active.mayBeDue || reducer?.effects === true;
+    }
   }
 
   find(name: string): ActiveMachine | undefined {
@@ -253,6 +275,8 @@ export class ActiveMachines implements MachineContext, LogServices {
       isSystem,
       tracer: this.tracer,
       version,
+      account: null,
+      mayBeDue: mayBeDue(definition, machine),
       shardable: definition.sharding?.shardable(machine) ?? null,
       firstCalls: isSystem ? null : this.#firstCallsOf(definition, machine),
     };
@@ -281,4 +305,10 @@ export class ActiveMachines implements MachineContext, LogServices {
       }
     }
   }
+}
+
+function mayBeDue({ reducer, positions }: ExtendedDefinition, machine: ExtendedMachine): boolean {
+  if (reducer === undefined) return machine.dueMs !== undefined;
+  // A room that is reserved when a session ends learns of that in a later clock step.
+  return reducer.timer !== undefined || (positions !== undefined && reducer.sessionEnded !== undefined);
 }

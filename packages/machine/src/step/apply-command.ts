@@ -5,10 +5,11 @@ import { hasImmutableStates } from "../contract/extensions.ts";
 import type { MachineCall } from "../contract/machine-calls.ts";
 import { RESERVED_WORDS } from "../contract/refuse.ts";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
+import { describeStop } from "../contract/stops.ts";
 import { machineVersionOf } from "../contract/versions.ts";
 import type { ActiveMachine } from "./active-machines.ts";
-import { beginCommand, callMachine, type Verdict } from "./call.ts";
-import { advanceFor } from "./clock-step.ts";
+import { beginCommand, callMachine, isSkip, type Verdict } from "./call.ts";
+import { advanceFor, hasFixedAdvance } from "./clock-step.ts";
 import { type DecodedCommand, keyOf, keyOfEncoded } from "./command-decoding.ts";
 import type { Step, SystemMachine } from "./step.ts";
 import type { IdempotentCall } from "../contract/idempotent-call.ts";
@@ -26,15 +27,18 @@ export function applyCommand(
   session: number = request.session,
   call: IdempotentCall | null = null,
 ): Settlement {
-  const { definition } = active;
+  const { definition, account } = active;
+  if (account?.stop) return step.refused("MACHINE_STOPPED", describeStop(account.stop));
+  const revisionBefore = step.position.revision;
   const decoded = beginCommand(step, active, request, command);
   if (decoded === null)
     return step.settleSkipped({ ...step.calls.current, key: keyOfEncoded(active, command) }, request);
   const room =
     call === null ? "" : "reason" in decoded ? keyOfEncoded(active, command) : keyOf(active, decoded.command);
   const repeat = call === null ? null : findRepeat(step, active, room, call);
-  if (repeat !== null) return repeat;
-  if ("reason" in decoded) return { ...step.refused("BAD_COMMAND", NOT_UNDERSTOOD), ...decoded };
+  if (repeat !== null) return endEarly(step, active, revisionBefore, repeat);
+  if ("reason" in decoded)
+    return endEarly(step, active, revisionBefore, { ...step.refused("BAD_COMMAND", NOT_UNDERSTOOD), ...decoded });
   if (request.session === 0 && definition.needsNoSession?.(decoded.command) === false)
     return step.refused("BAD_COMMAND");
   if (active.isSystem) {
@@ -43,13 +47,23 @@ export function applyCommand(
     if (routed !== null) return routed;
   }
   const refusal = findKeyRefusal(step, active, decoded, request);
-  if (refusal !== null) return refusal;
+  if (refusal !== null) return endEarly(step, active, revisionBefore, refusal);
   advanceFor(step, active, decoded.command);
   const { position, machines } = step;
   position.revision = Math.max(position.revision + 1, definition.revisionMinOf?.(decoded.command) ?? 0);
   const ending = callMachine(step, active, request, decoded.command, session, machines.resultBytesMax);
   const settlement = "kind" in ending ? settle(step, active, request, ending) : step.applied(ending);
   if (call !== null) remember(step, active, room, call, ending, settlement);
+  if (account !== null && !isSkip(ending)) step.addOutput(account, settlement.error, settlement.bytes);
+  return settlement;
+}
+
+/** Ends a command that has not reached its machine. On another replica it may have, so it takes as many revisions (stop rule 1). */
+function endEarly(step: Step, active: ActiveMachine, revisionBefore: number, settlement: Settlement): Settlement {
+  if (active.account === null) return settlement;
+  step.position.revision = revisionBefore + (hasFixedAdvance(active) ? 2 : 1);
+  step.noteChange(active.definition.name);
+  step.addOutput(active.account, settlement.error, settlement.bytes);
   return settlement;
 }
 

@@ -27,6 +27,11 @@ export type Verdict =
   | { readonly kind: "tooLarge" }
   | { readonly kind: "unencodable"; readonly error: unknown };
 
+/** A skipped call adds nothing to a tally, because a replica on which it has failed resumes the batch behind it. */
+export function isSkip(ending: Uint8Array | Verdict): boolean {
+  return "kind" in ending && ending.kind === "skipped";
+}
+
 /** Returns null if the replicas have agreed to skip the call. */
 export function beginCommand(
   { calls, machines }: Step,

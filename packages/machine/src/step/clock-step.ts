@@ -10,7 +10,7 @@ import type { Step } from "./step.ts";
  */
 export function runClockStep(step: Step): void {
   const { position, machines, calls } = step;
-  if (!isAnythingDue(step)) return;
+  if (!machines.hasFixedClockSteps && !isAnythingDue(step)) return;
   position.revision++;
   machines.expiryRevision = position.revision;
   notifyOfEndedSessions(step, machines.table.expire(position.logTimeMs));
@@ -27,12 +27,22 @@ export function runClockStep(step: Step): void {
 
 /** If something that concerns `command` is still due after the clock step of the batch, lets it expire in a step of its own. */
 export function advanceFor(step: Step, active: ActiveMachine, command: unknown): void {
-  if (active.machine.advanceFor === undefined || !isDue(step, active)) return;
-  if (step.machines.rules.advancesForCommands) advanceOverdue(step, active, command);
+  if (active.machine.advanceFor === undefined) return;
+  if (isDue(step, active) && step.machines.rules.advancesForCommands && isOverdue(step, active, command))
+    advanceOverdue(step, active, command);
+  else if (hasFixedAdvance(active)) step.position.revision++;
+}
+
+/** Whether `advanceFor` takes a revision even if nothing is due (stop rule 1). */
+export function hasFixedAdvance({ account, mayBeDue, machine }: ActiveMachine): boolean {
+  return account !== null && mayBeDue && machine.advanceFor !== undefined;
+}
+
+function isOverdue(step: Step, active: ActiveMachine, command: unknown): boolean {
+  return isDue(step, active, { dueMs: () => active.machine.dueMsFor?.(command) ?? Infinity });
 }
 
 function advanceOverdue(step: Step, active: ActiveMachine, command: unknown): void {
-  if (!isDue(step, active, { dueMs: () => active.machine.dueMsFor?.(command) ?? Infinity })) return;
   step.position.revision++;
   step.runCatching(active, "advance", () => active.machine.advanceFor?.(command, step.at(active), step.calls.enterKey));
   step.addToDigest();
@@ -40,14 +50,20 @@ function advanceOverdue(step: Step, active: ActiveMachine, command: unknown): vo
 
 /** The table must have removed the sessions already. */
 export function notifyOfEndedSessions(step: Step, ids: readonly number[]): void {
-  const { enterKey, postponeFailure } = step.calls;
-  for (const id of ids) {
-    for (const active of step.machines.all) {
-      if (active.machine.sessionEnded === undefined) continue;
-      step.runCatching(active, "sessionEnded", () =>
-        active.machine.sessionEnded!(id, step.at(active), enterKey, postponeFailure),
-      );
-    }
+  for (const id of ids) for (const active of step.machines.all) notifyOfEndedSession(step, active, id);
+}
+
+export function notifyOfEndedSession(step: Step, active: ActiveMachine, id: number): void {
+  if (active.machine.sessionEnded === undefined) return;
+  const stop = active.account?.stop ?? null;
+  if (stop === null) {
+    const { enterKey, postponeFailure } = step.calls;
+    step.runCatching(active, "sessionEnded", () =>
+      active.machine.sessionEnded!(id, step.at(active), enterKey, postponeFailure),
+    );
+  } else if (id <= stop.revisionTo) {
+    // A later session has never reached the machine, so the list stays short.
+    stop.missed.endedSessions.push(id);
   }
 }
 
@@ -59,7 +75,7 @@ function isAnythingDue(step: Step): boolean {
 
 /** Whether the log time of `timer` has come. False if it throws. */
 function isDue(step: Step, active: ActiveMachine, timer: { dueMs?(): number } = active.machine): boolean {
-  if (timer.dueMs === undefined) return false;
+  if (timer.dueMs === undefined || active.account?.stop) return false;
   const { name } = active.definition;
   try {
     if (!step.calls.begin(name, "dueMs", "", null)) throw skippedCall();

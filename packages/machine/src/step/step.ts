@@ -4,6 +4,7 @@ import { digestStep } from "../contract/digest.ts";
 import { type MachineCall, MachineCalls, skippedCall } from "../contract/machine-calls.ts";
 import type { At, Shape } from "../contract/shape.ts";
 import type { StateMachine } from "../contract/state-machine.ts";
+import type { MachineAccount } from "../stops/stop-table.ts";
 import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
 import type { ComposeSettings, OnMachineFault } from "./compose-options.ts";
 
@@ -78,6 +79,12 @@ export class Step {
     if (this.settings.auditedOften.has(machine)) this.position.auditedChanges++;
   }
 
+  /** Adds to the tally of a machine of the application (stop rule 2). */
+  addOutput(account: MachineAccount, kind: string, bytes?: Uint8Array): void {
+    account.addOutput(kind, bytes);
+    account.lastSlot = this.calls.current.slot;
+  }
+
   /** Ends a step that replies to nobody. */
   addToDigest(): void {
     this.position.digest = digestStep(this.position.digest, this.position.revision);
@@ -90,6 +97,7 @@ export class Step {
   runCatching(active: ActiveMachine, during: MachineCall["during"], run: () => unknown): boolean {
     try {
       if (!this.begin(active.definition.name, during)) throw skippedCall();
+      if (active.account !== null) active.account.lastSlot = this.calls.current.slot;
       ignoreRejection(run());
       return true;
     } catch (error) {

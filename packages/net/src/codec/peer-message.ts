@@ -12,6 +12,7 @@ import {
   unionField,
 } from "@quorate/base";
 import { type Announcement, type LeadershipNotice, type PeerMessage, type Ruling, RULING_STATES } from "@quorate/log";
+import { STOP_CAUSES, type Suspect } from "@quorate/machine";
 import { type Entry, NODE_MAX, SLOT_MAX } from "@quorate/paxos";
 import { encodeAnnouncement, decodeAnnouncement } from "./announcement.ts";
 import {
@@ -120,6 +121,11 @@ const rulingsField = listField(
   FRAME_LIMITS.entriesMax,
 );
 
+const suspectsField = listField(
+  objectField<Suspect>({ machine: readText, cause: wordField(STOP_CAUSES), revisionFrom: readNatural }),
+  FRAME_LIMITS.entriesMax,
+);
+
 const keyDigestsField = listField<readonly [string, number]>(
   { encode: ([key, digest]) => [fitMessage(key), digest], decode: checkTuple(wordsField.decode, checkChecksum) },
   FRAME_LIMITS.entriesMax,
@@ -225,6 +231,7 @@ const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
       isInDoubt: checkBoolean,
     },
   ],
+  standing: [PeerTag.standing, { round: readNatural, mayKeep: checkBoolean, suspects: suspectsField }],
   "details-wanted": [PeerTag.detailsWanted, { slot: readNatural, machine: readText, from: readNatural }],
   details: [PeerTag.details, { slot: readNatural, machine: readText, from: readNatural, digests: keyDigestsField }],
   "bytes-wanted": [PeerTag.bytesWanted, { slot: readNatural, position: readNatural, bytesMax: readNatural }],

@@ -43,6 +43,7 @@ export const PeerTag = {
   idleTimes: 48,
   bytesWanted: 52,
   lentBytes: 53,
+  standing: 54,
 } as const;
 
 /** Kinds of items in a frame from a client. */

@@ -16,6 +16,7 @@ import {
   type Settlement,
   type SupportedMachine,
   type Watcher,
+  type MachineStops,
 } from "@quorate/machine";
 
 /** Observes the steps of one replica. */
@@ -157,6 +158,10 @@ export class ObservedComposite implements Required<Composite> {
 
   findTargets(batch: Uint8Array): readonly { readonly machine: string; readonly key: string }[] {
     return this.inner.findTargets?.(batch) ?? [];
+  }
+
+  get stops(): MachineStops {
+    return this.inner.stops!;
   }
 
   get needsDates(): boolean {

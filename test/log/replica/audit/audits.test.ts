@@ -8,6 +8,11 @@ import { assertCases, Calls, membersOf, senderOf } from "../fakes.ts";
 
 const CHUNK = new Uint8Array(64 << 10);
 const ORDER = encodeBatch(0, [], [noteActivation(encodeTuple([Scope.all, 0, []]))]);
+const NO_DOUBTS = {
+  isRefuted: () => false,
+  agreed: () => undefined,
+  raise: () => assert.fail("no machine can be stopped"),
+};
 const SLOTS = Array.from({ length: 20 }, (_, index) => index + 1);
 
 /** A replica whose state has this many chunks, and whose peers never answer. */
@@ -29,6 +34,7 @@ function start(chunks: number) {
     context: { node: 1, group: 1, clock: { nowMs: () => 0 }, auditBudget, send: () => undefined, sender: () => null },
     view: { otherMembers: [2, 3], membership: { members: { voters: [1, 2, 3].map((node) => ({ node })) } } },
     applier: { appliedTo: 0, composite: { digest: 0, freezeMachines } },
+    doubts: NO_DOUBTS,
     onDiverged: () => assert.fail("nothing differs"),
   } as never);
   let nowMs = 0;
@@ -96,6 +102,7 @@ function startAmongPeers({ voters = [1, 2, 3], chunks = 0, isTrusted = false, le
       membership: { members: membersOf(voters) },
     },
     applier: { appliedTo: 0, composite },
+    doubts: NO_DOUBTS,
     onDiverged: ({ kind, peer }) => calls.of(`diverged ${kind}`)(peer),
   } as never);
   const apply = (slot: number, ...note: unknown[]): void =>

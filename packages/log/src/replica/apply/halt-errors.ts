@@ -105,12 +105,13 @@ export interface Difference {
   /**
    * - `minority`: a majority of the voters has another state.
    * - `no-majority`: a voter has another state, and no majority has the same.
+   * - `keeper`: the keeper of a dispute has another state.
    * - `results`: half of the voters or more have other results.
    * - `sealed`: the log says that the majority had another state.
    * - `replayed`: an earlier process of this node had other results.
    * - `unchecked`: an earlier process of this node ran another major version of Node.js, so the state may differ.
    */
-  readonly kind: "minority" | "no-majority" | "results" | "sealed" | "replayed" | "unchecked";
+  readonly kind: "minority" | "no-majority" | "keeper" | "results" | "sealed" | "replayed" | "unchecked";
   /** The difference arose in these slots. */
   readonly slotFrom: number;
   readonly slotTo: number;
@@ -125,6 +126,7 @@ export interface Difference {
 const OTHERS: Readonly<Record<Exclude<Difference["kind"], "unchecked">, string>> = {
   minority: "from the majority",
   "no-majority": "from another voter, and no majority agrees",
+  keeper: "from the state that counts since a machine was stopped",
   results: "from half of the voters or more",
   sealed: "from what the majority had when these entries were acknowledged",
   replayed: "from those that this node had before its restart",
@@ -134,8 +136,14 @@ const OTHERS: Readonly<Record<Exclude<Difference["kind"], "unchecked">, string>>
  * Creates the error for a replica whose state or results differ from those of its peers.
  *
  * @param otherNodeJs - see `ReplayCheck.describeOtherNodeJs`, and `describeRefusal` for the kind `unchecked`.
+ * @param mayGoOn - whether the replica goes on if it gets no snapshot (stop rule 7).
  */
-export function diverged({ group, node }: Where, difference: Difference, otherNodeJs: string = ""): QuorateError {
+export function diverged(
+  { group, node }: Where,
+  difference: Difference,
+  otherNodeJs: string = "",
+  mayGoOn: boolean = false,
+): QuorateError {
   const { kind, slotFrom, slotTo, suspects } = difference;
   if (kind === "unchecked") {
     const refusal =
@@ -149,11 +157,13 @@ export function diverged({ group, node }: Where, difference: Difference, otherNo
   const what = difference.machine === "" ? "its results differ" : `the state of ${nameTarget(difference)} differs`;
   const commands = suspects.length === 0 ? "" : `, with commands for ${suspects.map(nameTarget).join("; ")}`;
   const likelyCause = otherNodeJs === "" ? "" : `${otherNodeJs}. `;
+  const lastResort = mayGoOn
+    ? ""
+    : `. If the group stays halted, restart the node whose state shall count with --trust-state ${group}`;
   const words =
-    `group ${group} is halted on node ${node}: ${what} ${OTHERS[kind]} (slots ${slotFrom} to ${slotTo}${commands}). ${likelyCause}` +
-    `It takes a snapshot from a replica that agrees with a majority, if there is one. Either a machine was changed without a new "version": ` +
-    `start the old release, and raise the version. Or it is not deterministic: correct it. ` +
-    `If the group stays halted, restart the node whose state shall count with --trust-state ${group}`;
+    `group ${group} ${mayGoOn ? "pauses" : "is halted"} on node ${node}: ${what} ${OTHERS[kind]} (slots ${slotFrom} to ${slotTo}${commands}). ${likelyCause}` +
+    `It takes a snapshot from a replica with the right state, if there is one. Either a machine was changed without a new "version": ` +
+    `start the old release, and raise the version. Or it is not deterministic: correct it${lastResort}`;
   const { machine, key } = difference.key === "" ? (suspects[0] ?? difference) : difference;
   const target = { ...(machine === "" ? {} : { machine }), ...(key === "" ? {} : { key }) };
   return new QuorateError("DIVERGED", words, {

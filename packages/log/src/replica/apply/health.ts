@@ -17,8 +17,8 @@ export type HealthState =
   | { readonly kind: "well" }
   /** A call of the next entry has failed. It is retried or skipped (rule 28). */
   | { readonly kind: "failed"; readonly failure: CallFailure }
-  /** The state differs from that of the peers (rule 29). */
-  | { readonly kind: "diverged"; readonly search: Search }
+  /** The state differs from that of the peers (rule 29). With `mayGoOn`, it is only paused (stop rule 7). */
+  | { readonly kind: "diverged"; readonly search: Search; readonly mayGoOn: boolean }
   /** Rows that are not in memory cannot be read (rule 58). */
   | { readonly kind: "damaged"; readonly error: QuorateError }
   /** A read that could not wait has lacked descriptors or memory. The files are as good as before (rule 57). */
@@ -86,8 +86,14 @@ export class Health {
     if (this.#state.kind === "failed") this.#enter(WELL);
   }
 
-  diverged(search: Search): void {
-    this.#enter({ kind: "diverged", search });
+  diverged(search: Search, mayGoOn: boolean = false): void {
+    this.#enter({ kind: "diverged", search, mayGoOn });
+  }
+
+  /** A paused replica goes on with the state that it has. */
+  goOn(): void {
+    must(this.#state.kind === "diverged" && this.#state.mayGoOn && !this.#isTorn, "only a paused replica goes on");
+    this.#enter(WELL);
   }
 
   damaged(error: QuorateError): void {

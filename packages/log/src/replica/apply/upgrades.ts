@@ -21,6 +21,8 @@ export interface UpgradeContext {
   members(): Members;
   /** Whether an upgrade of `machine` has failed in this process, so that it is not proposed again. */
   hasFailed?(machine: string): boolean;
+  /** Whether replicas differ. A new version would then keep the old code from replaying the log (stop rules 5 and 8). */
+  isDisputed?(): boolean;
   /** Called if a machine throws while it makes its initial state, or the input of its upgrade. */
   onUnprepared(machine: string, version: number, thrown: unknown): void;
   /** See `ReplicaContext.mainMembers`. */
@@ -134,6 +136,11 @@ export class Upgrades {
     }
     if (nowMs - this.#proposedMs < ACTIVATION_RETRY_MS) {
       this.dueMs = this.#nextCheckMs;
+      return NO_ACTIVATIONS;
+    }
+    if (this.#context.isDisputed?.() === true) {
+      this.dueMs = nowMs + IDLE_CHECK_MS;
+      this.#answerActivationRequests();
       return NO_ACTIVATIONS;
     }
     const versions = this.#allowedVersions().filter(([machine]) => this.#context.hasFailed?.(machine) !== true);
@@ -250,6 +257,10 @@ export class Upgrades {
   /** Returns an error that names the nodes which lack the versions. */
   #createNotActiveError({ versions, lacking }: PendingUpgrade): QuorateError {
     const { group, node } = this.#context;
+    if (this.#context.isDisputed?.() === true) {
+      const why = `group ${group} cannot activate ${versions} until its replicas have the same state again. See: quorate status`;
+      return new QuorateError("NOT_ACTIVE", why, { outcome: "not-applied", detail: { group, versions, nodes: "" } });
+    }
     if (lacking.length === 0) {
       const why = `group ${group} cannot activate ${versions}, because "upgrade" has failed. The log of node ${node} says why. Start a corrected release`;
       return new QuorateError("NOT_ACTIVE", why, { outcome: "not-applied", detail: { group, versions, nodes: "" } });

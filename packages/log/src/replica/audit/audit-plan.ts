@@ -133,6 +133,11 @@ export class AuditPlan implements BatchNotes {
     this.#seal = { slot, digests, dueMs: mayWait ? Infinity : nowMs + SEAL_WAIT_MS };
   }
 
+  /** Forgets a seal that is not in the log yet. */
+  dropSeal(): void {
+    this.#seal = null;
+  }
+
   /** The earliest time at which the budget allows an audit. */
   get #allowedMs(): number {
     const { auditBudget, group } = this.#context;

@@ -9,6 +9,10 @@ export const RESULTS = "";
 /** The checksums of a replica's state after one slot. They are computed over several turns. */
 export class Audit {
   readonly slot: number;
+  readonly revision: number;
+  /** The round and the keeper of the dispute at `slot` (see `MachineStops`). */
+  readonly round: number;
+  readonly keeper: number | null;
   readonly startedMs: number;
   /** Whether it covers all machines, or only those that are audited often. */
   readonly isFull: boolean;
@@ -19,21 +23,29 @@ export class Audit {
   seal: readonly StateDigest[] | null = null;
   /** `Audits.agreedTo` when this audit began. */
   agreedToBefore = 0;
+  /** How the last judgement has found it to differ; null if none has. */
+  dissentKind: string | null = null;
   /** The number of bytes that were read so far. */
   bytes = 0;
   /** How long it has taken so far to freeze and read the state. */
   ms = 0;
   readonly #names = new Map<number, string>();
+  /** The machines that the log could stop. */
+  readonly #stoppable: readonly string[];
   readonly #unread: FrozenMachine[];
   #checksum = 0;
   readonly #keys = new Map<string, KeyDigests>();
 
   constructor(slot: number, composite: Composite, isFull: boolean, nowMs: number) {
     this.slot = slot;
+    this.revision = composite.revision;
+    this.round = composite.stops?.round ?? 0;
+    this.keeper = composite.stops?.keeper ?? null;
     this.startedMs = nowMs;
     this.isFull = isFull;
     this.digests = [[this.#idOf(RESULTS), composite.digest >>> 0]];
     this.#unread = [...(composite.freezeMachines?.(isFull) ?? [])];
+    this.#stoppable = this.#unread.flatMap(({ name, tally }) => (tally === undefined ? [] : name));
     for (const { name, parts } of this.#unread) if (parts !== null) this.#keys.set(name, new KeyDigests(parts));
   }
 
@@ -45,7 +57,7 @@ export class Audit {
   read(bytesMax: number): number {
     const bytesBefore = this.bytes;
     while (this.#unread.length > 0 && this.bytes - bytesBefore < bytesMax) {
-      const { name, image, sums } = this.#unread[0]!;
+      const { name, image, sums, tally = 0 } = this.#unread[0]!;
       try {
         if (sums?.totals === null) {
           this.bytes += sums.read(bytesMax);
@@ -58,7 +70,7 @@ export class Audit {
           this.bytes += chunk.length;
           continue;
         }
-        this.digests.push([this.#idOf(name), this.#checksum >>> 0]);
+        this.digests.push([this.#idOf(name), (this.#checksum ^ tally) >>> 0]);
       } catch (thrown) {
         // The composite has reported the fault. A machine without an image is not compared.
         if (!(thrown instanceof QuorateError)) throw thrown;
@@ -73,8 +85,17 @@ export class Audit {
 
   /** Returns the name of a machine whose digest differs in `other`, else `RESULTS` if these differ, else null. */
   findDifference(other: readonly StateDigest[]): string | null {
-    const names = findDiffering(this.digests, other).map((id) => this.#names.get(id)!);
+    const names = this.#listDiffering(other);
     return names.find((name) => name !== RESULTS) ?? names[0] ?? null;
+  }
+
+  /** Returns the machines that differ in `other`, and that the log could stop (stop rule 2). */
+  listSuspects(other: readonly StateDigest[]): readonly string[] {
+    return this.#listDiffering(other).filter((name) => this.#stoppable.includes(name));
+  }
+
+  #listDiffering(other: readonly StateDigest[]): readonly string[] {
+    return findDiffering(this.digests, other).map((id) => this.#names.get(id)!);
   }
 
   /** Returns the checksums of up to `count` keys, from key number `from` on; null if it has none. */

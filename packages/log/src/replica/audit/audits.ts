@@ -32,10 +32,33 @@ const DOUBT_MS = 3_000;
 
 /** An audit that has shown a difference. `peer` has the other state; 0 if none is known. */
 export interface Finding {
-  readonly kind: Difference["kind"];
+  readonly kind: Exclude<Dissent["kind"], "replayed">;
   readonly audit: Audit;
   readonly machine: string;
+  /** The differing machines that the log could stop. */
+  readonly suspects: readonly string[];
   readonly peer: number;
+}
+
+/** A difference that is traced to machines of the application, or that is found during a dispute (stop rule 2). */
+export interface Dissent extends Pick<Difference, "slotFrom" | "slotTo"> {
+  readonly kind: Exclude<Difference["kind"], "results" | "unchecked">;
+  readonly machines: readonly string[];
+  /** The first revision that may differ, as far as audits have shown. */
+  readonly revisionFrom: number;
+  /** A node that has the other state; 0 if none is known. */
+  readonly peer: number;
+  /** The voters that have reported on the audit. */
+  readonly witnesses: readonly number[];
+}
+
+/** How audits meet the stop rules. See `Doubts`. */
+export interface DissentListener {
+  isRefuted(): boolean;
+  raise(dissent: Dissent): void;
+  agreed(slot: number): void;
+  /** A majority has agreed with the keeper of this round. */
+  majorityAgreed(round: number): void;
 }
 
 /** What `Audits` needs from its replica. */
@@ -45,11 +68,14 @@ export interface AuditParts {
   readonly applier: Applier;
   /** Whether a chosen entry that this replica has not applied passes `test`. */
   hasQueued(test: (entry: Entry) => boolean): boolean;
+  /** Called for a difference that halts the replica. */
   onDiverged(finding: Finding): void;
+  readonly doubts: DissentListener;
 }
 
 /**
- * Compares the state of this replica with those of its peers, and with the seals in the log (rule 29).
+ * Compares the state of this replica with those of its peers, and with the seals in the log (rule 29). During a dispute,
+ * it compares it with that of the keeper (stop rule 6).
  *
  * All replicas freeze their state at the same slot. While the group has calls, a large state gives way to them: the
  * voters read one after the other, the leader first, and each rests between short slices. Any sign of a difference ends
@@ -62,6 +88,8 @@ export class Audits {
   readonly plan: AuditPlan;
   /** The last slot at which the state is known to be that of the majority. */
   agreedTo: number;
+  /** The revision at the last audit on which this process has agreed; 0 if there is none. */
+  agreedRevision = 0;
   /** How long all audits have taken since the replica started. */
   spentMs = 0;
   readonly #parts: AuditParts;
@@ -96,7 +124,11 @@ export class Audits {
 
   /** Whether the state may be wrong, so that it must not replace the last checkpoint. */
   get isSuspect(): boolean {
-    return this.#doubt !== null || this.#unfinished.some(({ seal }) => seal !== null);
+    return this.#doubt !== null || this.hasUncheckedSeal;
+  }
+
+  get hasUncheckedSeal(): boolean {
+    return this.#unfinished.some(({ seal }) => seal !== null);
   }
 
   get dueMs(): number {
@@ -127,7 +159,10 @@ export class Audits {
       sealed.seal = seal;
       // This replica may have learned the seal late, and meanwhile agreed with peers that replay with the same changed code.
       const isRefuted = sealed.isComplete && sealed.findDifference(seal) !== null && !this.#parts.context.isTrusted;
-      if (isRefuted) this.agreedTo = Math.min(this.agreedTo, sealed.agreedToBefore);
+      if (isRefuted && this.agreedTo > sealed.agreedToBefore) {
+        this.agreedTo = sealed.agreedToBefore;
+        this.agreedRevision = 0;
+      }
       this.#judge(sealed);
     }
     if (scope === Scope.none || this.#wrong !== null) return;
@@ -163,7 +198,7 @@ export class Audits {
       this.#repeatMs = this.#nowMs + REPEAT_MS;
     }
     if (this.#nowMs >= this.#repeatMs) this.#repeat();
-    if (this.#doubt !== null && this.#nowMs >= this.#doubt.untilMs) this.#diverge(this.#doubt);
+    if (this.#doubt !== null && this.#nowMs >= this.#doubt.untilMs) this.#differ(this.#doubt);
     if (this.#nowMs >= this.#releaseMs) this.#releaseOld();
   }
 
@@ -176,6 +211,13 @@ export class Audits {
     this.#doubt = null;
     this.#wrong = null;
     this.plan.stateReplaced();
+  }
+
+  /** What a majority has agreed on no longer counts. The keeper's state is right by definition, whatever the seals before say. */
+  disputeBegan(isKeeper: boolean): void {
+    this.#doubt = null;
+    this.plan.dropSeal();
+    if (isKeeper) for (const audit of this.#audits) this.#drop(audit);
   }
 
   get #voters(): readonly Member[] {
@@ -270,37 +312,86 @@ export class Audits {
   }
 
   #judge(audit: Audit): void {
-    if (!audit.isComplete || this.#wrong !== null || audit.slot <= this.agreedTo) return;
-    const { node, isTrusted } = this.#parts.context;
-    const reports = [...audit.reports];
-    const dissent = reports.filter(([, digests]) => audit.findDifference(digests) !== null);
-    const find = (kind: Finding["kind"], peer: number, digests: readonly StateDigest[]): Finding => ({
-      kind,
-      audit,
-      peer,
-      machine: audit.findDifference(digests)!,
-    });
-    const isMajority = (count: number): boolean => 2 * count > this.#voters.length;
+    if (!audit.isComplete || this.#wrong !== null) return;
+    const isOfThisRound = audit.round === (this.#parts.applier.composite.stops?.round ?? 0);
+    if (audit.keeper !== null && audit.seal === null) {
+      if (isOfThisRound) this.#judgeByKeeper(audit, audit.keeper);
+    } else if (audit.slot > this.agreedTo && (isOfThisRound || audit.seal !== null)) this.#judgeByMajority(audit);
+  }
+
+  #judgeByMajority(audit: Audit): void {
+    const { context, view } = this.#parts;
+    const dissent = [...audit.reports].filter(([, digests]) => audit.findDifference(digests) !== null);
     for (const [peer, digests] of dissent) {
       const alike = dissent.filter(([, other]) => findDiffering(digests, other).length === 0);
-      if (isMajority(alike.length)) return this.#diverge(find("minority", peer, digests));
+      // A seal says more than a majority: it may refute this replica.
+      if (
+        !this.#isMajority(alike.length) ||
+        (audit.seal !== null && audit.listSuspects(audit.seal).length > 0 && !context.isTrusted)
+      )
+        continue;
+      return this.#differ(find("minority", audit, peer, digests));
     }
     if (audit.seal !== null) {
       if (audit.findDifference(audit.seal) === null) this.#agree(audit);
-      else if (!isTrusted) this.#diverge(find("sealed", dissent[0]?.[0] ?? this.#parts.view.otherLeader, audit.seal));
-    } else if (isMajority(reports.length - dissent.length + this.#voters.filter((each) => each.node === node).length)) {
+      else if (!context.isTrusted) this.#differ(find("sealed", audit, dissent[0]?.[0] ?? view.otherLeader, audit.seal));
+    } else if (this.#hasMajority(audit)) {
       this.#agree(audit);
       this.plan.seal(audit.slot, audit.digests, audit.isFull, this.#nowMs);
-    } else if (dissent.length > 0 && !isTrusted) {
-      const untilMs = this.#nowMs + DOUBT_MS + (20 * audit.bytes) / BYTES_PER_TURN;
-      this.#doubt ??= { ...find("no-majority", ...dissent[0]!), untilMs };
+    } else if (dissent.length > 0 && !context.isTrusted && !this.#parts.doubts.isRefuted()) {
+      const finding = find("no-majority", audit, ...dissent[0]!);
+      this.#doubt ??= { ...finding, untilMs: this.#nowMs + DOUBT_MS + (20 * audit.bytes) / BYTES_PER_TURN };
       this.#repeatMs = Math.min(this.#repeatMs, this.#nowMs + REPEAT_MS);
+      // No further report can bring a majority, and the machine would answer callers meanwhile.
+      const isFinal = this.#voters.every(({ node }) => node === context.node || audit.reports.has(node));
+      if (isFinal && finding.suspects.length > 0) this.#differ(finding);
     }
   }
 
-  #agree({ slot }: Audit): void {
+  #judgeByKeeper(audit: Audit, keeper: number): void {
+    const { context, doubts } = this.#parts;
+    const kept = keeper === context.node && !doubts.isRefuted() ? audit.digests : audit.reports.get(keeper);
+    if (kept === undefined) return;
+    if (audit.findDifference(kept) !== null) {
+      if (audit.slot > this.agreedTo) this.#differ(find("keeper", audit, keeper, kept));
+      return;
+    }
+    if (doubts.isRefuted()) this.#unsent.push(audit);
+    if (audit.slot > this.agreedTo) this.#agree(audit);
+    if (!this.#hasMajority(audit)) return;
+    this.plan.seal(audit.slot, audit.digests, audit.isFull, this.#nowMs);
+    doubts.majorityAgreed(audit.round);
+  }
+
+  #isMajority(count: number): boolean {
+    return 2 * count > this.#voters.length;
+  }
+
+  /** Whether a majority has the state of this replica. A refuted one does not count (stop rule 8). */
+  #hasMajority(audit: Audit): boolean {
+    const { context, doubts } = this.#parts;
+    const alike = [...audit.reports.values()].filter((digests) => audit.findDifference(digests) === null);
+    const counts = this.#voters.some(({ node }) => node === context.node) && !doubts.isRefuted();
+    return this.#isMajority(alike.length + Number(counts));
+  }
+
+  #agree({ slot, revision }: Audit): void {
     this.agreedTo = slot;
+    this.agreedRevision = revision;
     if (this.#doubt !== null && this.#doubt.audit.slot <= slot) this.#doubt = null;
+    this.#parts.doubts.agreed(slot);
+  }
+
+  /** Halts the replica, unless the log can stop the machines that are to blame. */
+  #differ(finding: Finding): void {
+    const { kind, audit, suspects: machines, peer } = finding;
+    if (machines.length === 0 && audit.keeper === null) return this.#diverge(finding);
+    // Without a majority, it keeps asking its peers.
+    this.#doubt = kind === "no-majority" ? { ...finding, untilMs: Infinity } : null;
+    if (audit.dissentKind === kind) return;
+    audit.dissentKind = kind;
+    const slots = { slotFrom: this.agreedTo + 1, slotTo: audit.slot, revisionFrom: this.agreedRevision + 1 };
+    this.#parts.doubts.raise({ kind, machines, ...slots, peer, witnesses: [...audit.reports.keys()] });
   }
 
   #diverge(finding: Finding): void {
@@ -332,7 +423,11 @@ export class Audits {
 
   #send({ slot, digests }: Audit, to: readonly number[], wantsAnswer: boolean): void {
     const { send, sender } = this.#parts.context;
-    if (to.length > 0)
+    if (to.length > 0 && !this.#parts.doubts.isRefuted())
       send(sender(), to, { kind: "audit", slot, digests, wantsAnswer, isInDoubt: this.#doubt !== null });
   }
+}
+
+function find(kind: Finding["kind"], audit: Audit, peer: number, digests: readonly StateDigest[]): Finding {
+  return { kind, audit, peer, machine: audit.findDifference(digests)!, suspects: audit.listSuspects(digests) };
 }

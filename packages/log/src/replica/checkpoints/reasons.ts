@@ -20,6 +20,7 @@ export type CheckpointReason =
   | "peer"
   | "skip"
   | "join"
+  | "keeper"
   | "damage"
   | "memory";
 

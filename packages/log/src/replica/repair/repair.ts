@@ -5,6 +5,7 @@
  * 2. The remedy depends on the obstacle:
  *    - A step has failed: take the snapshot of a peer that has applied it, or skip it once all members agree.
  *    - The state differs from that of the majority: take the snapshot of a peer whose state an audit has confirmed.
+ *      If a machine of the application is to blame, go on without one once no peer can send it (stop rule 7).
  *    - Rows are damaged: take the snapshot of an intact peer that is ahead. Without one, mend the files and replay the log.
  *    - File descriptors or memory were short: rebuild the state from its own files and log.
  * 3. Meanwhile the replica halts: it refuses requests with the reason, and steps down if a peer can serve.
@@ -45,6 +46,8 @@ import {
   upgradeUnprepared,
   waitsForResources,
 } from "../apply/halt-errors.ts";
+import type { Doubts } from "../stops/doubts.ts";
+import type { StopOrders } from "../stops/stop-orders.ts";
 import { Lending } from "./lending.ts";
 import { rebuildState } from "./rebuild-state.ts";
 import type { ReplayCheck } from "../audit/replay-check.ts";
@@ -59,6 +62,8 @@ const PATIENCE_MS = 1_000;
 const READ_PATIENCE_MS = 2_000;
 /** A peer that has not answered for this long is not asked for a snapshot. */
 const HEARD_MS_MAX = 3_000;
+/** A replica that has paused for a snapshot goes on if no peer has had one for this long. */
+const SOURCE_WAIT_MS = 2_000;
 const REBUILD_RETRY_MS_MAX = 60_000;
 /** After a failed attempt, it also rests this many times as long as that has taken, up to the second limit. */
 const REST_FACTOR = 4;
@@ -82,6 +87,8 @@ export interface RepairParts extends SearchParts {
   readonly digestExchange: DigestExchange;
   readonly watches: Watches;
   readonly counters: Counters;
+  readonly doubts: Doubts;
+  readonly orders: StopOrders;
 }
 
 /** The time during which a replica cannot apply one entry. */
@@ -93,6 +100,8 @@ class Wait {
   askMs = ASK_MS_MIN;
   wantAtMs = 0;
   wantCount = 0;
+  /** When a peer was last known to have the right state. */
+  sourceMs: number;
   /** The rulings that the peers were told last. */
   toldRulings: unknown = null;
   isReported = false;
@@ -103,6 +112,7 @@ class Wait {
   constructor(appliedTo: number, nowMs: number, askAtMs: number) {
     this.appliedTo = appliedTo;
     this.sinceMs = nowMs;
+    this.sourceMs = nowMs;
     this.askAtMs = askAtMs;
   }
 
@@ -125,7 +135,7 @@ export class Repair {
   #rebuildAtMs = 0;
   #rebuildRetryMs = ASK_MS_MIN;
   #rebuildError: QuorateError | null = null;
-  #hadDifferingPeers = false;
+  #ledDifferingPeers = false;
   /** Why this replica serves no requests; null while it does, or while they may still wait. */
   halt: QuorateError | null = null;
   /** The machines whose upgrade was skipped. This process does not propose it again. */
@@ -176,15 +186,21 @@ export class Repair {
 
   /** Must be called after each entry. */
   entryApplied(slot: number): void {
-    const { replayCheck, audits, health } = this.#parts;
-    const kind = health.isBroken ? null : (replayCheck?.entryApplied() ?? null);
+    const { replayCheck, audits, health, doubts } = this.#parts;
+    const kind = health.isBroken || doubts.isRefuted ? null : (replayCheck?.entryApplied() ?? null);
     if (kind === null) return;
-    this.diverge({ kind, machine: "", slotFrom: Math.min(audits.agreedTo + 1, slot), slotTo: slot }, 0);
+    const slots = { slotFrom: Math.min(audits.agreedTo + 1, slot), slotTo: slot };
+    const { stops } = doubts;
+    const machines = (stops?.listTallies() ?? []).flatMap(([machine]) =>
+      stops!.findLastSlot(machine) > 0 ? machine : [],
+    );
+    if (kind === "unchecked" || machines.length === 0) this.diverge({ kind, machine: "", ...slots }, 0);
+    else doubts.raise({ kind, machines, ...slots, revisionFrom: audits.agreedRevision + 1, peer: 0, witnesses: [] });
   }
 
   /** Must be called when the replica is closed. */
   close(): void {
-    if (!this.#parts.health.isBroken) this.#parts.replayCheck?.close();
+    if (!this.#parts.health.isBroken && !this.#parts.doubts.isInDoubt) this.#parts.replayCheck?.close();
   }
 
   callFailed(failure: CallFailure): void {
@@ -210,11 +226,15 @@ export class Repair {
     checkpoints.request(slot, "skip");
   }
 
-  /** Halts this replica because its state is wrong. `peer` has the other state; 0 if none is known. */
-  diverge(difference: Omit<Difference, "key" | "suspects">, peer: number): void {
+  /**
+   * Halts this replica because its state is wrong. `peer` has the other state; 0 if none is known.
+   *
+   * @param mayGoOn - whether it only pauses for a doubt.
+   */
+  diverge(difference: Omit<Difference, "key" | "suspects">, peer: number, mayGoOn: boolean = false): void {
     const { context, health, counters } = this.#parts;
     if (health.isBroken) return;
-    counters.add("diverged");
+    if (!mayGoOn) counters.add("diverged");
     this.#parts.replayCheck?.diverged(difference.kind === "unchecked");
     this.#wait = null;
     const search = new DifferenceSearch(
@@ -223,7 +243,7 @@ export class Repair {
       peer,
       context.clock.nowMs(),
     );
-    health.diverged(search);
+    health.diverged(search, mayGoOn);
     context.wake();
   }
 
@@ -244,11 +264,12 @@ export class Repair {
   }
 
   snapshotInstalled(): void {
-    const { queue, health, audits, digests, applier, counters } = this.#parts;
+    const { queue, health, audits, digests, applier, counters, doubts } = this.#parts;
     if (health.state.kind !== "well") counters.add("repairs");
     health.snapshotInstalled();
     queue.snapshotInstalled();
     audits.reset();
+    doubts.snapshotInstalled();
     digests.reset(applier.appliedTo, applier.composite.digest);
   }
 
@@ -259,6 +280,8 @@ export class Repair {
         return this.#receiveProgress(from, message);
       case "audit":
         return audits.receive(from, message);
+      case "standing":
+        return this.#parts.orders.receive(from, message);
       case "details":
         return this.#search?.receive(message, context.clock.nowMs());
       case "bytes-wanted":
@@ -293,7 +316,7 @@ export class Repair {
     const { state } = this.#parts.health;
     if (state.kind === "damaged") this.#handleDamage(wait, state.error, nowMs);
     else if (state.kind === "starved") this.#handleShortage(wait, state.error, nowMs);
-    else if (state.kind === "diverged") this.#handleDivergence(wait, state.search, nowMs);
+    else if (state.kind === "diverged") this.#handleDivergence(wait, state, nowMs);
     else if (obstacle === "reading")
       this.halt = this.#canPeerLead(wait, nowMs) ? readsStalled(this.#parts.context) : null;
     else if (obstacle !== "unconfirmed" || nowMs - wait.sinceMs >= PATIENCE_MS)
@@ -322,12 +345,13 @@ export class Repair {
   }
 
   #compareResults(nowMs: number): void {
-    const { context, view, digests, audits } = this.#parts;
+    const { context, view, digests, audits, doubts } = this.#parts;
     const hasDifferingPeers = digests.differingPeerCount > 0;
-    // Only an audit shows whether the peers that differ from this replica agree with each other.
-    if (hasDifferingPeers && !this.#hadDifferingPeers && view.leader === context.node) audits.plan.auditNow(nowMs);
-    this.#hadDifferingPeers = hasDifferingPeers;
-    if (!hasDifferingPeers || context.isTrusted) return;
+    const leadsDifferingPeers = hasDifferingPeers && view.leader === context.node;
+    // Only an audit shows whether the peers that differ from this replica agree with each other, and which machine is to blame.
+    if (leadsDifferingPeers && !this.#ledDifferingPeers) audits.plan.auditNow(nowMs);
+    this.#ledDifferingPeers = leadsDifferingPeers;
+    if (!hasDifferingPeers || context.isTrusted || doubts.stops?.isInForce === true) return;
     const slots = digests.findDivergence(view.membership.members.voters.map(({ node }) => node));
     if (slots !== null) this.diverge({ kind: "results", machine: "", ...slots }, digests.differingPeer);
   }
@@ -366,8 +390,9 @@ export class Repair {
 
   #sendProgress(to: readonly number[], wantsAnswer: boolean): void {
     if (to.length === 0) return;
-    const { context, applier, agreement, checkpoints, audits } = this.#parts;
+    const { context, applier, agreement, checkpoints, audits, doubts } = this.#parts;
     const { appliedTo } = applier;
+    const agreedTo = context.isTrusted ? appliedTo : audits.agreedTo;
     context.send(context.sender(), to, {
       kind: "progress",
       wantsAnswer,
@@ -376,12 +401,13 @@ export class Repair {
       failedIndex: agreement.failedIndexIn(appliedTo + 1),
       // Any later state repairs damage, so it claims the earliest slot.
       divergedAt: this.#search?.difference.slotTo ?? (this.#lacksRows ? 1 : 0),
-      agreedTo: context.isTrusted ? appliedTo : audits.agreedTo,
+      // A replica in doubt takes no checkpoint, so no peer must wait for one.
+      agreedTo: doubts.isInDoubt ? 0 : agreedTo,
       rulings: agreement.durableRulings,
     });
   }
 
-  #handleDivergence(wait: Wait, search: Search, nowMs: number): void {
+  #handleDivergence(wait: Wait, { search, mayGoOn }: { search: Search; mayGoOn: boolean }, nowMs: number): void {
     const { context, agreement, applier, queue, replayCheck } = this.#parts;
     // The peers may be stuck at a later step, and can give no snapshot before this replica renounces it.
     for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked, true);
@@ -390,11 +416,29 @@ export class Repair {
       const { kind, slotFrom, slotTo } = search.difference;
       const cause =
         kind === "unchecked" ? replayCheck?.describeRefusal(slotTo) : replayCheck?.describeOtherNodeJs(slotFrom);
-      this.halt = diverged(context, search.difference, cause);
+      this.halt = diverged(context, search.difference, cause, mayGoOn);
     }
     if (!search.isComplete) return;
     this.#report(wait);
-    this.#wantSnapshot(wait, nowMs, ({ agreedTo }) => agreedTo >= search.difference.slotTo);
+    if (this.#wantSnapshot(wait, nowMs, ({ agreedTo }) => agreedTo >= search.difference.slotTo)) wait.sourceMs = nowMs;
+    if (mayGoOn && this.#waitsInVain(wait, nowMs)) this.#goOn(nowMs);
+  }
+
+  /** A peer may also fail to write its snapshot. The entries that pile up here would then stall the whole group. */
+  #waitsInVain(wait: Wait, nowMs: number): boolean {
+    const { context, checkpoints, queue } = this.#parts;
+    if (checkpoints.isInstalling) return false;
+    if (nowMs - wait.sourceMs >= SOURCE_WAIT_MS) return true;
+    return queue.bytes > context.limits.waitingBytesMax / 2 && !context.snapshotReceiver.isReceiving(context.group);
+  }
+
+  #goOn(nowMs: number): void {
+    const { context, health, doubts } = this.#parts;
+    health.goOn();
+    doubts.fetchFailed(nowMs);
+    this.#wait = null;
+    this.halt = null;
+    context.wake();
   }
 
   /** Unlike a divergence, damage needs no majority to say which state is right. */
@@ -517,8 +561,8 @@ export class Repair {
 
   /** Every damaged replica tries this. It is enough if one succeeds, because the others can then take its snapshot. */
   #mend(damage: QuorateError, done: (error: QuorateError | null) => void): void {
-    const { context, health, audits, replayCheck, checkpoints, counters } = this.#parts;
-    const isRight = !health.isTorn && !audits.isSuspect && replayCheck?.isPending !== true;
+    const { context, health, audits, doubts, replayCheck, checkpoints, counters } = this.#parts;
+    const isRight = !health.isTorn && !audits.isSuspect && !doubts.isInDoubt && replayCheck?.isPending !== true;
     const sinceMs = context.clock.nowMs() - HEARD_MS_MAX;
     const peers = [...(this.#wait?.peers.values() ?? [])].flatMap(({ from, heardMs }) =>
       heardMs > sinceMs ? from : [],
@@ -555,6 +599,7 @@ export class Repair {
     context.store.use(rebuilt);
     health.rebuilt();
     audits.plan.stateReplaced();
+    this.#parts.doubts.stateRebuilt();
     counters.add("states-rebuilt");
   }
 

@@ -26,6 +26,16 @@ export interface BatchNotes {
   proposed(nowMs: number): void;
 }
 
+/** Supplies the orders by which the leader stops and resumes machines (see `StopOrders`). */
+export interface BatchOrders {
+  /** What each batch must carry before its commands; usually null. */
+  readonly activation: Activation | null;
+  /** When it needs an empty batch; Infinity if there is none. */
+  readonly batchDueMs: number;
+  proposed(nowMs: number): void;
+}
+
+const NO_ORDERS: BatchOrders = { activation: null, batchDueMs: Infinity, proposed: () => undefined };
 const NO_NOTES: BatchNotes = { dueMs: Infinity, peek: () => null, proposed: () => undefined };
 
 /** A batch that this node has proposed since it became leader, and has not applied yet. */
@@ -66,6 +76,8 @@ export class Batcher {
   readonly gate: CommandGate;
   readonly #limits: LogLimits;
   readonly #notes: BatchNotes;
+  /** Set once, after the parts of the replica are made. */
+  orders: BatchOrders = NO_ORDERS;
   readonly #readDateMs: () => number | undefined;
   #ready: PendingRequest[] = [];
   /** Index in `#ready` of the first command that is not in a batch yet. */
@@ -221,7 +233,7 @@ export class Batcher {
     if (this.#activations.length > 0 || this.#readyCount > 0) return nowMs;
     if (this.#openBallot === 0 || !this.#hasActiveMachines) return Infinity;
     const clockStepMs = nowMs + Math.max(0, this.#earliestClockStepMs(dueMs) - this.#stamper.stampMs(nowMs));
-    return Math.min(clockStepMs, this.#notes.dueMs);
+    return Math.min(clockStepMs, this.#notes.dueMs, this.orders.batchDueMs);
   }
 
   /**
@@ -331,10 +343,10 @@ export class Batcher {
   }
 
   #isNoteDue(nowMs: number): boolean {
-    return this.#openBallot !== 0 && nowMs >= this.#notes.dueMs;
+    return this.#openBallot !== 0 && (nowMs >= this.orders.batchDueMs || nowMs >= this.#notes.dueMs);
   }
 
-  /** Proposes `requests`, with a note if one is due. Returns whether the engine accepted them. */
+  /** Proposes `requests`, with a note and an order if these are due. Returns whether the engine accepted them. */
   #proposeBatch(
     propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult,
     nowMs: number,
@@ -342,14 +354,17 @@ export class Batcher {
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
     const note = this.#notes.peek(nowMs);
+    const order = this.orders.activation;
+    const noted = note === null ? undefined : [noteActivation(note)];
     const batch = encodeBatch(
       stampMs,
       requests,
-      note === null ? undefined : [noteActivation(note)],
+      order === null ? noted : [order, ...(noted ?? [])],
       this.#readDateMs(),
     );
     if (propose(this.#openBallot, batch) !== "taken") return false;
     if (note !== null) this.#notes.proposed(nowMs);
+    if (order !== null) this.orders.proposed(nowMs);
     this.#undecided.push({ stampMs, requests, ticket: this.gate.beginBatch(requests, nowMs) });
     return true;
   }
