@@ -9,3 +9,14 @@ export function begun(composite: Composite): Composite {
   composite.step(encodeBatch(0, [], activations), () => undefined);
   return composite;
 }
+
+/** Makes a new composite announce no later version of the log, as an earlier release would. Returns the same composite. */
+export function withLogVersion(composite: Composite, versionMax: number): Composite {
+  const { restore, restoreOver } = composite;
+  const pin = (each) => ({ push: (chunk) => each.push(chunk), end: () => withLogVersion(each.end(), versionMax) });
+  composite.machines[0] = { name: "session", versionMin: 1, versionMax };
+  return Object.assign(composite, {
+    restore: () => pin(restore.call(composite)),
+    restoreOver: (files) => pin(restoreOver.call(composite, files)),
+  });
+}

@@ -3,8 +3,12 @@ import { describe, it } from "node:test";
 import type { QuorateError } from "@quorate/base";
 import { compose, type Composite, fromReducer } from "@quorate/machine";
 import { type ClusterOptions, MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";
+import { withLogVersion } from "../../machine/begun.ts";
 
-/** A release that appends `suffix` to each word, and adds `bonus` to each result. */
+/**
+ * A release that appends `suffix` to each word, and adds `bonus` to each result. Its log stays at a version that stops
+ * no machine, so the words stand for Quorate's own machines too.
+ */
 function release(suffix: string, { bonus = 0, auditedOften = ["words"] } = {}): Composite {
   const words = fromReducer<readonly Word[], WordCommand, number>({
     ...wordsDefinition,
@@ -13,7 +17,7 @@ function release(suffix: string, { bonus = 0, auditedOften = ["words"] } = {}): 
       state.length + 1 + bonus,
     ],
   });
-  return compose([words], { auditedOften });
+  return withLogVersion(compose([words], { auditedOften }), 11);
 }
 
 function started(options: Partial<ClusterOptions>): MemoryCluster {
