@@ -201,5 +201,6 @@ export {
   STOP_CAUSES,
   type StopCause,
   type Suspect,
+  VERDICTS,
 } from "./contract/stops.ts";
 export { orderActivation, type StopOrder } from "./stops/orders.ts";

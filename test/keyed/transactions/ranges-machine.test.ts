@@ -38,11 +38,9 @@ test("of all groups, just the one that the map names applies a command, answers 
   for (let group = FIRST_KEYED_GROUP; group < FIRST_KEYED_GROUP + GROUPS; group++) {
     const log = logOfGroup(group);
     const session = log.open(5000);
-    let owned = 0;
     for (const [index, key] of keys.entries()) {
       const { error, revision } = log.call(session, index + 1, "counter", increment(key), index);
       if (groupOf(map, "counter", key) === group) {
-        owned++;
         assert.deepEqual([error, revision], ["", log.composite.revision]);
         log.composite.query("counter", ask(key));
         log.composite.watch("counter", encodeCbor(key), () => undefined).close();
@@ -52,7 +50,7 @@ test("of all groups, just the one that the map names applies a command, answers 
         refusesAsWrongGroup(() => log.composite.watch("counter", encodeCbor(key), () => undefined));
       }
     }
-    assert.equal(log.composite.revision, session + owned, "a refused command takes no revision");
+    assert.equal(log.composite.revision, session + keys.length, "a refused command skips its revision");
   }
 });
 

@@ -96,10 +96,9 @@ test("a decide reports the earliest part that fails in any group, and runs no la
     reason: "no",
   });
   assert.deepEqual(group.run(decide("2", [write("a", "x")], { abort })), abort);
-  const { revision } = group;
   assert.deepEqual(group.run(decide("3", [write("a", "boom", { index: 2 })], { abort })), abort);
   assert.equal(group.outcome(decide("4", [], { abort: { ...abort, part: 0 } })), "unmet");
-  assert.deepEqual([group.seen("a"), group.faults, group.revision], ["", [], revision]);
+  assert.deepEqual([group.seen("a"), group.faults], ["", []]);
 });
 
 test("a transaction commits only if its reply fits into a result", () => {

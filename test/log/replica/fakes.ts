@@ -73,3 +73,11 @@ export function assertCases<T>(decide: (setup: T) => unknown, cases: readonly (r
 
 export const FULL = { level: "full", isPassing: false } as const;
 export const NONE = { level: "none", isPassing: false } as const;
+
+/** The `Doubts` of a replica whose log cannot stop machines. */
+export const NO_DOUBTS = {
+  isInDoubt: false,
+  isRefuted: false,
+  snapshotInstalled: () => undefined,
+  stateRebuilt: () => undefined,
+};

@@ -5,6 +5,7 @@ import { SESSION_MACHINE } from "@quorate/machine";
 import { ApplyQueue } from "../../../packages/log/src/replica/apply/apply-queue.ts";
 import { Health } from "../../../packages/log/src/replica/apply/health.ts";
 import { Repair } from "../../../packages/log/src/replica/repair/repair.ts";
+import { NO_DOUBTS } from "./fakes.ts";
 
 const nothing = (): void => undefined;
 const membersOf = (...nodes: number[]) => ({
@@ -42,7 +43,7 @@ function start() {
     mayApply: () => true,
   };
   const queue = new ApplyQueue(parts as never);
-  const repair = new Repair({ ...parts, queue } as never);
+  const repair = new Repair({ ...parts, queue, doubts: NO_DOUBTS } as never);
   /** Runs a turn each second for a while, and returns the last slot that node 4 has run. */
   const pass = (peerAppliedTo: number | null): number => {
     for (let count = 0; count < 5; count++, world.nowMs += 1_000) {

@@ -178,6 +178,8 @@ export function startReplica({
     takeSent: (kind: string) => world.sent.splice(0).filter((message) => message.kind === kind),
     /** Halts the replica, because its peers report other results for slot 1. */
     diverge: (): void => {
+      // Other results alone halt a replica only if no machine of the application can be to blame.
+      composite.stops.isInForce = false;
       for (const node of [2, 3])
         replica.receiveDigest(senderOf(node), { kind: "digest", slot: 1, digest: -1, revision: 0 });
       turn({ chosen: [batchAt(1)] });

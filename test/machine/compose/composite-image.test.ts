@@ -158,12 +158,12 @@ test("an image made under other limits of sessions is refused: they decide what 
 
 test("an image of a newer format is refused as such", () => {
   const { composite } = busyLog();
-  const head = encodeCbor([4, "whatever", "comes"]);
+  const head = encodeCbor([5, "whatever", "comes"]);
   const length = Buffer.alloc(4);
   length.writeUInt32LE(head.length);
   assert.throws(
     () => restored(composite, Buffer.concat([length, head])),
-    refused("LOG_NEWER", /format 4, this node knows formats up to 3/),
+    refused("LOG_NEWER", /format 5, this node knows formats up to 4/),
   );
 });
 

@@ -63,7 +63,7 @@ test("a log that has not begun has no machine", () => {
   assert.deepEqual(
     [...begun(composite).versions],
     [
-      ["session", 11],
+      ["session", 12],
       ["notes", 1],
     ],
   );

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { effectsMachine, keyed } from "@quorate/keyed";
-import { compose, encodeBatch, fromReducer, orderActivation, refuse } from "@quorate/machine";
+import { compose, encodeBatch, fromReducer, orderActivation, refuse, VERDICTS } from "@quorate/machine";
 import * as fc from "fast-check";
 import { decide, Group, recorder, reserve, reserveSlice, resolve, sliceOf, write } from "../keyed-group.ts";
 import { alarms, imageBytes, LogOfMachines, notes, repliesOf, restored } from "../log-of-machines.ts";
@@ -14,6 +14,11 @@ function obey(log: LogOfMachines, order): void {
 
 function stop(log: LogOfMachines, machine: string, fields = {}): void {
   obey(log, { kind: "stop", keeper: 1, suspects: [{ machine, cause: "replicas", revisionFrom: 1 }], ...fields });
+}
+
+/** Gives the order that a leader with this release would give. */
+function fixTimings(log: LogOfMachines): void {
+  obey(log, { kind: "time", timings: log.composite.stops.untimed });
 }
 
 function settleAndResume(log: LogOfMachines, machine: string): void {
@@ -51,6 +56,7 @@ for (const kind of ["a reducer", "rooms"]) {
       fc.property(batches, (program) => {
         const [one, other] = [0, 1].map((replica) => {
           const log = new LogOfMachines(compose([kind === "rooms" ? keyed(moodyOn(replica)) : moodyOn(replica)]));
+          fixTimings(log);
           const session = log.open(60_000);
           let number = 0;
           const revisions = program.map((commands) => {
@@ -71,6 +77,35 @@ for (const kind of ["a reducer", "rooms"]) {
     );
   });
 }
+
+test("stop rule 1: a release that adds a timer takes the revisions of the log, as the release before does", () => {
+  const { timer, ...withoutTimer } = recorder;
+  const [newer, older] = [{ ...withoutTimer, timer }, withoutTimer].map(
+    (definition) => new Group({ machines: [keyed(fromReducer(definition))] }),
+  );
+  const revisionsAfterCall = () => [newer, older].map((group) => (group.call("a", "x"), group.revision));
+  assert.deepEqual(revisionsAfterCall(), [2, 2]);
+  const timings = newer.composite.stops.untimed;
+  for (const { log } of [newer, older]) obey(log, { kind: "time", timings });
+  older.restart();
+  assert.deepEqual(revisionsAfterCall(), [6, 6]);
+  assert.deepEqual([newer.composite.stops.untimed, older.composite.stops.untimed], [[], []]);
+});
+
+test("stop rules 1 and 2: a transaction that only one replica aborts shifts no revision, and shows in the verdicts", () => {
+  for (const conduct of ["rejects", "refuses", "throws", "is due later"]) {
+    const [one, other] = [0, 1].map((replica) => {
+      const group = new Group({ machines: [keyed(moodyOn(replica))] });
+      fixTimings(group.log);
+      const part = (key: string, conducts) => write(key, conducts, { address: "moody" });
+      group.run(reserve("t", [part("a", ["accepts", "accepts"]), { ...part("b", ["accepts", conduct]), index: 1 }]));
+      group.call("a", ["accepts", "accepts"], group.session, "moody");
+      return { revision: group.revision, verdicts: new Map(group.composite.stops.listTallies()).get(VERDICTS) };
+    });
+    assert.equal(one.revision, other.revision, conduct);
+    assert.equal(one.verdicts === other.verdicts, conduct === "is due later", conduct);
+  }
+});
 
 test("stop rule 2: the tally shows effects and parts of transactions that differ, although no state does", () => {
   const talliesOf = (act: (group: Group) => unknown) =>
@@ -121,7 +156,11 @@ test("stop rule 5: a stopped machine misses nothing, also across a restart, and 
 test("stop rule 5: stopped rooms join no transaction and do not move, but a decided transaction is completed", () => {
   const group = new Group({ machines: [keyed(fromReducer(recorder))] });
   assert.equal(group.outcome(reserve("decided", [write("a", "x")])), "reserved");
+  group.run(reserveSlice("begun", sliceOf("c")));
   stop(group.log, "rooms");
+  assert.throws(() => group.report({ kind: "export", id: "begun", offset: 0, bytesMax: 1e6 }), {
+    code: "MACHINE_STOPPED",
+  });
   for (const command of [
     reserve("t", [write("b", "y")]),
     decide("t", [write("b", "y")]),
@@ -144,7 +183,7 @@ test("stop rules 6 and 9: an order of another round has no effect unless it stop
   assert.deepEqual(describe(), [1, "notes"]);
   stop(log, "alarms", { round: 0, keeper: 3 });
   obey(log, { kind: "resume", machine: "notes" });
-  assert.deepEqual(describe(), [3, "notes", "alarms"]);
+  assert.deepEqual(describe(), [1, "notes", "alarms"]);
   obey(log, { kind: "settle" });
   assert.deepEqual(describe(), [null, "alarms"]);
 });

@@ -149,7 +149,7 @@ export const peerMessages: Readonly<Record<PeerMessage["kind"], fc.Arbitrary<Pee
   standing: record({
     kind: of("standing"),
     round: natural,
-    mayKeep: fc.boolean(),
+    claim: natural,
     suspects: fc.array(
       record({ machine: fc.string(), cause: fc.constantFrom("replicas", "node-js", "replay"), revisionFrom: natural }),
     ),

@@ -92,6 +92,17 @@ export function rangesMachine(owned: readonly PositionRange[]): MachineDefinitio
   };
 }
 
+/**
+ * Notes whether a transaction with a machine of the application has got through this group (stop rule 2). Aborts add
+ * nothing, because a replica that resumes a batch after a skipped part does not come here.
+ */
+function tallyVerdict(step: Step, command: RangesCommand, { error, revision }: Settlement): void {
+  if (error !== "") return;
+  const { machines } = step;
+  if (innerOfTransaction(command).some(({ address }) => machines.find(machineNameOf(address))?.account))
+    step.addOutput(machines.stops.verdicts, String(revision));
+}
+
 /** Its commands call other machines, so `route` applies all of them. */
 class RangesMachine implements SystemMachine<RangesShape> {
   readonly #state: RangesState;
@@ -120,6 +131,7 @@ class RangesMachine implements SystemMachine<RangesShape> {
     if (step.settings.isSkipped?.(request) === true) return step.settleSkipped(step.calls.current, request);
     this.#running = new RangesStep(step, this.#state, request);
     const settlement = this.#running.apply(command);
+    if (step.machines.stops.isInForce) tallyVerdict(step, command, settlement);
     this.#running = null;
     if (this.#state.hasUnfinished) step.settings.onUnfinished();
     return settlement;

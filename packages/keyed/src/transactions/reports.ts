@@ -131,6 +131,8 @@ function readExport(
 ): RangesReport {
   if (intent === undefined || intent.slice === null) throw wrongGroup(RANGES_MACHINE);
   const { slice, revision, logTimeMs } = intent;
+  // The group that imports the slice would run the machine on a state that is in doubt.
+  machines.stops.requireReadable(slice.machine);
   let exported = largeExports.get(intent);
   if (exported === undefined) {
     const at = { revision, logTimeMs, session: 0, version: machines.get(slice.machine).version };

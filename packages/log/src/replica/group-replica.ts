@@ -124,7 +124,7 @@ export class GroupReplica implements Replica {
   /** False if it cannot save its state, for another reason than a lack of space. */
   get takesCheckpoints(): boolean {
     const { error } = this.#parts.checkpoints;
-    return this.isServing && (error === null || error.code === "DISK_FULL");
+    return this.isServing && !this.#parts.doubts.isRefuted && (error === null || error.code === "DISK_FULL");
   }
 
   get store(): GroupStore {

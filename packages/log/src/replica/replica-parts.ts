@@ -1,3 +1,4 @@
+import { NO_KEEPER } from "@quorate/machine";
 import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxos";
 import { MAIN_GROUP } from "../main-group.ts";
 import { Admission } from "./requests/admission.ts";
@@ -204,7 +205,7 @@ function createStateKeepers(
     onChanged: () => orders.turn(context.clock.nowMs()),
     onUnreadable: () => watches.closeAll(),
     onKeeper: (slot) => checkpoints.request(slot, "keeper"),
-    fetch: (difference, peer) => repair.diverge(difference, peer, true),
+    fetch: (difference, peer, mayGoOn) => repair.diverge(difference, peer, mayGoOn),
   });
   const orders = new StopOrders({ context, view, audits, doubts, openBallot: () => batcher.openBallot });
   batcher.orders = orders;
@@ -223,6 +224,7 @@ function createAudits(context: ReplicaContext, view: EngineView, applier: Applie
     doubts: {
       isRefuted: () => parts().doubts.isRefuted,
       raise: (dissent) => parts().doubts.raise(dissent),
+      contest: (machines) => parts().doubts.contest(machines),
       agreed: (slot) => parts().doubts.agreed(slot),
       majorityAgreed: (round) => parts().orders.majorityAgreed(round),
     },
@@ -279,7 +281,7 @@ function createUpgrades(
     members: () => view.membership.members,
     mainMembers,
     hasFailed: (machine) => parts().repair.failedUpgrades.has(machine),
-    isDisputed: () => parts().doubts.isInDoubt || (applier.composite.stops?.keeper ?? null) !== null,
+    isDisputed: () => parts().doubts.isInDoubt || applier.composite.stops?.keeper === NO_KEEPER,
     onUnprepared: (machine, version, thrown) => parts().repair.upgradeUnprepared(machine, version, thrown),
     machinesOf: (member) => directory.announcementOf(member.node, member.incarnation)?.machines ?? null,
     leader: () => view.otherLeader,

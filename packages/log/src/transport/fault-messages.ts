@@ -48,18 +48,31 @@ export type StateDigest = readonly [machine: number, digest: number];
 export interface AuditReport {
   readonly kind: "audit";
   readonly slot: number;
+  /** Empty if the sender is refuted. */
   readonly digests: readonly StateDigest[];
   readonly wantsAnswer: boolean;
   /** Whether the sender differs from a voter, and has found no majority yet. */
   readonly isInDoubt: boolean;
 }
 
-/** What a replica tells its leader while it objects, or while a dispute needs it as the keeper (stop rules 4 and 6). */
+/** How well the state of a replica would serve as the one that counts in a dispute (stop rule 7). */
+export const Claim = {
+  /** It is refuted, or has not checked its replay yet. */
+  none: 0,
+  /** A majority or a keeper has another state. */
+  overruled: 1,
+  /** It differs from a voter, and no majority has decided. */
+  contested: 2,
+  undoubted: 3,
+} as const;
+
+/** What a replica tells its leader while it objects, or while a dispute is open (stop rules 4 and 7). */
 export interface Standing {
   readonly kind: "standing";
   /** The last round that the sender has applied. */
   readonly round: number;
-  readonly mayKeep: boolean;
+  /** See `Claim`. */
+  readonly claim: number;
   /** The machines that must be stopped. */
   readonly suspects: readonly Suspect[];
 }

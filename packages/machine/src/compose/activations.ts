@@ -48,9 +48,10 @@ function restartTimers(step: Step): void {
   }
 }
 
-/** Stops machines, settles a dispute, or resumes a machine (stop rules 5, 6 and 9). */
+/** Stops machines, settles a dispute, or resumes a machine (stop rules 1, 5, 6 and 9). */
 function obey(step: Step, order: StopOrder): void {
   const { machines, position } = step;
+  if (order.kind === "time") return machines.stops.raiseTimings(order.timings);
   if (!machines.stops.obey(order, position.revision)) return;
   position.revision++;
   step.addToDigest();
@@ -95,9 +96,9 @@ export function notifyOfLoss(step: Step, survivingRevision: number, lacksStandby
 }
 
 function notifyMachineOfLoss(step: Step, active: ActiveMachine, survivingRevision: number): void {
-  if (active.machine.entriesLost === undefined) return;
   if (active.account?.stop) active.account.stop.missed.survivingRevision ??= survivingRevision;
-  else step.runCatching(active, "advance", () => active.machine.entriesLost!(step.at(active), survivingRevision));
+  else if (active.machine.entriesLost !== undefined)
+    step.runCatching(active, "advance", () => active.machine.entriesLost!(step.at(active), survivingRevision));
 }
 
 function upgrade(step: Step, name: string, version: number, input: Uint8Array | undefined): void {

@@ -47,7 +47,7 @@ import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { SessionTable } from "../session/table.ts";
 import type { Image, MachineDefinition, Restore, Shape, StateMachine, Watcher } from "../contract/state-machine.ts";
-import type { MachineStops } from "../contract/stops.ts";
+import { type MachineStops, VERDICTS } from "../contract/stops.ts";
 import type { ImportTarget } from "../contract/import-target.ts";
 import { mayHaveEmptyKey } from "../contract/import-target.ts";
 import { traceItems, traceWork } from "../contract/traced-work.ts";
@@ -56,6 +56,7 @@ import { isIdempotentAddress, plainCommandOf } from "../contract/idempotent-call
 import { isKnownCall } from "../step/idempotency.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
+const NO_IMAGE: Image = { next: () => null, release: () => undefined };
 const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
 
 /**
@@ -72,7 +73,7 @@ const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
  * - the expiry of data that a command concerns, if the clock step has left it (`advanceFor`)
  *
  * A refused command and a repeated result take no revision. But no machine of the application may decide about revisions:
- * its commands take theirs whatever their outcome, and if it has timers, so does the clock step of every batch.
+ * in a log that has one, revisions may be skipped (`step/fixed-revisions.ts`).
  *
  * @param definitions - the machines that this program supports. The log decides which of them it
  * has, and at which version. Before its first batch, a log has no machines.
@@ -373,7 +374,7 @@ class ComposedMachine implements Composite {
   freezeMachines(all: boolean): readonly FrozenMachine[] {
     if (this.#oldLog !== null) return [];
     const isDisputed = (account: ActiveMachine["account"]): boolean => account !== null && this.stops.keeper !== null;
-    const machines = this.#activeMachines.all
+    const machines: FrozenMachine[] = this.#activeMachines.all
       .filter(
         ({ definition, account }) => all || isDisputed(account) || this.#settings.auditedOften.has(definition.name),
       )
@@ -384,6 +385,8 @@ class ComposedMachine implements Composite {
         sums: this.#rows.freezeSums(active),
         tally: active.account?.tally,
       }));
+    if (this.#activeMachines.stops.isInForce && this.#activeMachines.ranges !== null)
+      machines.push({ name: VERDICTS, image: NO_IMAGE, parts: null, tally: this.#activeMachines.stops.verdicts.tally });
     if (!all) return machines;
     const { versions, timeline, locksFromMs, firstCalls, stops } = this.#activeMachines;
     const sessions = { table: this.#table, versions, all: [], timeline, locksFromMs, firstCalls, stops };

@@ -27,7 +27,19 @@ export interface MachineStop extends Suspect {
 /** The `keeper` of a dispute in which no replica is known to have the acknowledged state. */
 export const NO_KEEPER = 0;
 
-/** The stops of one log. Only batches change them, except for `doubted`. */
+/**
+ * Which revisions a machine takes whether anything is due or not (stop rule 1): none, that of the clock step of each batch, or
+ * also one before each of its commands.
+ */
+export const Timing = { none: 0, batches: 1, commands: 2 } as const;
+
+/**
+ * The name under which audits and tallies list whether the transactions with machines of the application have committed. No
+ * machine can have it. If it differs, so may keys and other groups (stop rule 2).
+ */
+export const VERDICTS = "@verdicts";
+
+/** The stops of one log. Only batches change them, except for `doubted` and `untimed`. */
 export interface MachineStops {
   /** Whether the log has a machine of the application, and a version that can stop it. */
   readonly isInForce: boolean;
@@ -37,9 +49,11 @@ export interface MachineStops {
   readonly keeper: number | null;
   /** The machines in which this replica differs from another one. It answers no query of them (stop rule 3). */
   doubted: readonly string[];
+  /** The machines that need a higher `Timing` in this release than the log has for them. */
+  readonly untimed: readonly (readonly [machine: string, timing: number])[];
   list(): readonly MachineStop[];
   find(machine: string): MachineStop | null;
-  /** Returns the tally of each machine of the application. */
+  /** Returns the tally of each machine of the application, and that of `VERDICTS` if it has one. */
   listTallies(): readonly (readonly [machine: string, tally: number])[];
   /** Returns the last slot in which this process has run `machine`; 0 if there is none. */
   findLastSlot(machine: string): number;

@@ -29,6 +29,7 @@ import type {
   Shape,
   StateMachine,
 } from "../contract/state-machine.ts";
+import { Timing } from "../contract/stops.ts";
 import { supportedBy, versionError } from "../contract/versions.ts";
 import type { FirstCalls } from "../contract/idempotent-call.ts";
 import { FirstCallTable } from "../session/first-calls.ts";
@@ -76,8 +77,6 @@ export interface ActiveMachine {
   /** Null if its commands take no idempotency key. */
   readonly firstCalls: FirstCalls | null;
   readonly tracer?: CallTracer | null;
-  /** Whether its state can say when a clock step is due. Every reducer has `dueMs`, but most are never due. */
-  readonly mayBeDue: boolean;
   /** The version in force. Only `ActiveMachines` changes it. */
   version: number;
   /** Null for Quorate's own machines, and in a log that cannot stop machines. Only `ActiveMachines` changes it. */
@@ -106,8 +105,6 @@ export class ActiveMachines implements MachineContext, LogServices {
   readonly table: SessionTable;
   readonly firstCalls: FirstCallTable = new FirstCallTable();
   readonly stops: StopTable = new StopTable();
-  /** Whether every batch has a clock step, because a machine of the application could make one due (stop rule 1). */
-  hasFixedClockSteps = false;
   readonly group: number;
   readonly resultBytesMax: number;
   ranges: LogRanges | null = null;
@@ -156,12 +153,8 @@ export class ActiveMachines implements MachineContext, LogServices {
   #openAccounts(): void {
     if (!rulesOf(this.versions.get(SESSION_MACHINE) ?? 0).stopsMachines) return;
     for (const active of this.all) {
-      const { name, reducer } = active.definition;
-      if (!belongsToApplication(name)) continue;
-      active.account = this.stops.open(name);
-      this.stops.isInForce = true;
-      // An effect that has failed waits in the outbox for a clock step.
-      this.hasFixedClockSteps ||= active.mayBeDue || reducer?.effects === true;
+      const { name } = active.definition;
+      if (belongsToApplication(name)) active.account ??= this.stops.open(name, findTiming(active));
     }
   }
 
@@ -276,7 +269,6 @@ export class ActiveMachines implements MachineContext, LogServices {
       tracer: this.tracer,
       version,
       account: null,
-      mayBeDue: mayBeDue(definition, machine),
       shardable: definition.sharding?.shardable(machine) ?? null,
       firstCalls: isSystem ? null : this.#firstCallsOf(definition, machine),
     };
@@ -307,8 +299,13 @@ export class ActiveMachines implements MachineContext, LogServices {
   }
 }
 
-function mayBeDue({ reducer, positions }: ExtendedDefinition, machine: ExtendedMachine): boolean {
-  if (reducer === undefined) return machine.dueMs !== undefined;
+/** Every reducer has `dueMs`, but most are never due. */
+function findTiming({ definition: { reducer, positions }, machine }: ActiveMachine): number {
   // A room that is reserved when a session ends learns of that in a later clock step.
-  return reducer.timer !== undefined || (positions !== undefined && reducer.sessionEnded !== undefined);
+  const endsSessionsLate = positions !== undefined && reducer?.sessionEnded !== undefined;
+  const mayBeDue =
+    reducer === undefined ? machine.dueMs !== undefined : reducer.timer !== undefined || endsSessionsLate;
+  if (mayBeDue) return machine.advanceFor === undefined ? Timing.batches : Timing.commands;
+  // An effect that has failed waits in the outbox for a clock step.
+  return reducer?.effects === true ? Timing.batches : Timing.none;
 }

@@ -55,6 +55,7 @@ function applyCommands(step: Step, commands: readonly BatchCommand[], reply: OnR
     calls.requireRows();
     const failure = calls.takePostponed();
     if (failure !== null) throw withholdReply(step, failure, settlement, commands.slice(index), reply);
+    if (step.reservedTo > position.revision) position.revision = step.reservedTo;
     position.digest = digestReply(position.digest, command.request, settlement);
     reply(command.request, settlement);
   }
@@ -87,6 +88,7 @@ function withholdReply(
 /** Replies to the first of `commands`, and applies the others. */
 function replyAndGoOn(step: Step, settlement: Settlement, commands: readonly BatchCommand[], reply: OnReply): void {
   const { request } = commands[0]!;
+  step.position.revision = Math.max(step.position.revision, step.reservedTo);
   step.position.digest = digestReply(step.position.digest, request, settlement);
   reply(request, settlement);
   applyCommands(step, commands.slice(1), reply);

@@ -9,10 +9,11 @@ import { describeStop } from "../contract/stops.ts";
 import { machineVersionOf } from "../contract/versions.ts";
 import type { ActiveMachine } from "./active-machines.ts";
 import { beginCommand, callMachine, isSkip, type Verdict } from "./call.ts";
-import { advanceFor, hasFixedAdvance } from "./clock-step.ts";
+import { advanceFor } from "./clock-step.ts";
 import { type DecodedCommand, keyOf, keyOfEncoded } from "./command-decoding.ts";
 import type { Step, SystemMachine } from "./step.ts";
 import type { IdempotentCall } from "../contract/idempotent-call.ts";
+import { reserveRevisions } from "./fixed-revisions.ts";
 import { findRepeat, remember } from "./idempotency.ts";
 
 /**
@@ -29,16 +30,16 @@ export function applyCommand(
 ): Settlement {
   const { definition, account } = active;
   if (account?.stop) return step.refused("MACHINE_STOPPED", describeStop(account.stop));
-  const revisionBefore = step.position.revision;
   const decoded = beginCommand(step, active, request, command);
   if (decoded === null)
     return step.settleSkipped({ ...step.calls.current, key: keyOfEncoded(active, command) }, request);
+  if (step.machines.stops.isInForce) reserveRevisions(step, active, "reason" in decoded ? undefined : decoded.command);
   const room =
     call === null ? "" : "reason" in decoded ? keyOfEncoded(active, command) : keyOf(active, decoded.command);
   const repeat = call === null ? null : findRepeat(step, active, room, call);
-  if (repeat !== null) return endEarly(step, active, revisionBefore, repeat);
+  if (repeat !== null) return endEarly(step, active, repeat);
   if ("reason" in decoded)
-    return endEarly(step, active, revisionBefore, { ...step.refused("BAD_COMMAND", NOT_UNDERSTOOD), ...decoded });
+    return endEarly(step, active, { ...step.refused("BAD_COMMAND", NOT_UNDERSTOOD), ...decoded });
   if (request.session === 0 && definition.needsNoSession?.(decoded.command) === false)
     return step.refused("BAD_COMMAND");
   if (active.isSystem) {
@@ -47,7 +48,7 @@ export function applyCommand(
     if (routed !== null) return routed;
   }
   const refusal = findKeyRefusal(step, active, decoded, request);
-  if (refusal !== null) return endEarly(step, active, revisionBefore, refusal);
+  if (refusal !== null) return endEarly(step, active, refusal);
   advanceFor(step, active, decoded.command);
   const { position, machines } = step;
   position.revision = Math.max(position.revision + 1, definition.revisionMinOf?.(decoded.command) ?? 0);
@@ -58,10 +59,9 @@ export function applyCommand(
   return settlement;
 }
 
-/** Ends a command that has not reached its machine. On another replica it may have, so it takes as many revisions (stop rule 1). */
-function endEarly(step: Step, active: ActiveMachine, revisionBefore: number, settlement: Settlement): Settlement {
+/** Ends a command that has not reached its machine. On another replica it may have, which the tally must show. */
+function endEarly(step: Step, active: ActiveMachine, settlement: Settlement): Settlement {
   if (active.account === null) return settlement;
-  step.position.revision = revisionBefore + (hasFixedAdvance(active) ? 2 : 1);
   step.noteChange(active.definition.name);
   step.addOutput(active.account, settlement.error, settlement.bytes);
   return settlement;

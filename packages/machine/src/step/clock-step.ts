@@ -2,6 +2,7 @@
 import { ignoreRejection } from "@quorate/base";
 import { skippedCall } from "../contract/machine-calls.ts";
 import type { ActiveMachine } from "./active-machines.ts";
+import { hasFixedAdvance } from "./fixed-revisions.ts";
 import type { Step } from "./step.ts";
 
 /**
@@ -10,7 +11,7 @@ import type { Step } from "./step.ts";
  */
 export function runClockStep(step: Step): void {
   const { position, machines, calls } = step;
-  if (!machines.hasFixedClockSteps && !isAnythingDue(step)) return;
+  if (!machines.stops.hasFixedClockSteps && !isAnythingDue(step)) return;
   position.revision++;
   machines.expiryRevision = position.revision;
   notifyOfEndedSessions(step, machines.table.expire(position.logTimeMs));
@@ -27,18 +28,13 @@ export function runClockStep(step: Step): void {
 
 /** If something that concerns `command` is still due after the clock step of the batch, lets it expire in a step of its own. */
 export function advanceFor(step: Step, active: ActiveMachine, command: unknown): void {
-  if (active.machine.advanceFor === undefined) return;
-  if (isDue(step, active) && step.machines.rules.advancesForCommands && isOverdue(step, active, command))
-    advanceOverdue(step, active, command);
+  if (isOverdue(step, active, command)) advanceOverdue(step, active, command);
   else if (hasFixedAdvance(active)) step.position.revision++;
 }
 
-/** Whether `advanceFor` takes a revision even if nothing is due (stop rule 1). */
-export function hasFixedAdvance({ account, mayBeDue, machine }: ActiveMachine): boolean {
-  return account !== null && mayBeDue && machine.advanceFor !== undefined;
-}
-
 function isOverdue(step: Step, active: ActiveMachine, command: unknown): boolean {
+  if (active.machine.advanceFor === undefined || !isDue(step, active) || !step.machines.rules.advancesForCommands)
+    return false;
   return isDue(step, active, { dueMs: () => active.machine.dueMsFor?.(command) ?? Infinity });
 }
 
@@ -54,9 +50,9 @@ export function notifyOfEndedSessions(step: Step, ids: readonly number[]): void 
 }
 
 export function notifyOfEndedSession(step: Step, active: ActiveMachine, id: number): void {
-  if (active.machine.sessionEnded === undefined) return;
   const stop = active.account?.stop ?? null;
   if (stop === null) {
+    if (active.machine.sessionEnded === undefined) return;
     const { enterKey, postponeFailure } = step.calls;
     step.runCatching(active, "sessionEnded", () =>
       active.machine.sessionEnded!(id, step.at(active), enterKey, postponeFailure),

@@ -46,6 +46,8 @@ export class Step {
   readonly machines: ActiveMachines;
   readonly settings: ComposeSettings;
   readonly calls: MachineCalls;
+  /** The revision with which the present command must end, at least (`fixed-revisions.ts`). */
+  reservedTo = 0;
   readonly #at = { revision: 0, logTimeMs: 0, session: 0, version: 0 };
 
   constructor(position: StepPosition, machines: ActiveMachines, settings: ComposeSettings) {

@@ -1,7 +1,7 @@
 import { checkInt, checkKinds, checkList, checkOneOf, checkText, checkTuple, tupleCodec } from "@quorate/base";
 import type { Activation } from "../contract/batch.ts";
 import { corruptImage } from "../contract/record-image.ts";
-import { STOP_CAUSES, type Suspect } from "../contract/stops.ts";
+import { type MachineStops, STOP_CAUSES, type Suspect, Timing } from "../contract/stops.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../contract/versions.ts";
 
 /** The activation with this name carries an order. No machine can have it, because of the `@`. */
@@ -12,21 +12,25 @@ export type StopOrder =
   /** Without suspects, it only names another keeper. */
   | { readonly kind: "stop"; readonly round: number; readonly keeper: number; readonly suspects: readonly Suspect[] }
   | { readonly kind: "settle"; readonly round: number }
-  | { readonly kind: "resume"; readonly round: number; readonly machine: string };
+  | { readonly kind: "resume"; readonly round: number; readonly machine: string }
+  /** Raises the `Timing` of machines. It belongs to no round. */
+  | { readonly kind: "time"; readonly timings: MachineStops["untimed"] };
 
 const STOP = 1;
 const SETTLE = 2;
 const RESUME = 3;
-const SUSPECTS_MAX = 1_000;
+const TIME = 4;
+const MACHINES_MAX = 1_000;
 
 const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
 const checkName = checkText(MACHINE_NAME_LENGTH_MAX);
-const checkSuspects = checkList(checkTuple(checkName, checkOneOf(...STOP_CAUSES), natural), SUSPECTS_MAX);
+const checkSuspects = checkList(checkTuple(checkName, checkOneOf(...STOP_CAUSES), natural), MACHINES_MAX);
 const orderCodec = tupleCodec(
   checkKinds({
     [STOP]: checkTuple(checkOneOf(STOP), natural, natural, checkSuspects),
     [SETTLE]: checkTuple(checkOneOf(SETTLE), natural),
     [RESUME]: checkTuple(checkOneOf(RESUME), natural, checkName),
+    [TIME]: checkTuple(checkOneOf(TIME), checkList(checkTuple(checkName, checkInt(0, Timing.commands)), MACHINES_MAX)),
   }),
 );
 
@@ -47,6 +51,8 @@ function encodeOrder(order: StopOrder): Uint8Array {
       return orderCodec.encode([SETTLE, order.round]);
     case "resume":
       return orderCodec.encode([RESUME, order.round, order.machine]);
+    case "time":
+      return orderCodec.encode([TIME, order.timings]);
   }
 }
 
@@ -67,5 +73,7 @@ export function decodeOrder(bytes: Uint8Array): StopOrder {
       return { kind: "settle", round: tuple[1] };
     case RESUME:
       return { kind: "resume", round: tuple[1], machine: tuple[2] };
+    case TIME:
+      return { kind: "time", timings: tuple[1] };
   }
 }

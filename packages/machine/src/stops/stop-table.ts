@@ -18,7 +18,14 @@ import {
 } from "@quorate/base";
 import { digestOutput } from "../contract/digest.ts";
 import { corruptImage } from "../contract/record-image.ts";
-import { type MachineStop, type MachineStops, machineStopped, STOP_CAUSES } from "../contract/stops.ts";
+import {
+  type MachineStop,
+  type MachineStops,
+  machineStopped,
+  STOP_CAUSES,
+  Timing,
+  VERDICTS,
+} from "../contract/stops.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../contract/versions.ts";
 import { must } from "../invariants.ts";
 import type { StopOrder } from "./orders.ts";
@@ -29,7 +36,7 @@ const NUMBER_MAX = Number.MAX_SAFE_INTEGER;
 const natural = checkInt(0, NUMBER_MAX);
 const checkMissed = checkTuple(checkList(natural, NUMBER_MAX), checkNullable(natural));
 const checkStop = checkTuple(checkOneOf(...STOP_CAUSES), natural, natural, checkBoolean, checkMissed);
-const checkAccount = checkTuple(checkText(MACHINE_NAME_LENGTH_MAX), natural, checkNullable(checkStop));
+const checkAccount = checkTuple(checkText(MACHINE_NAME_LENGTH_MAX), natural, natural, checkNullable(checkStop));
 const tableCodec = tupleCodec(checkTuple(natural, checkNullable(natural), checkList(checkAccount, NUMBER_MAX)));
 
 /** What a machine has not been told while it was stopped. */
@@ -42,6 +49,10 @@ export interface Missed {
 /** The account of one machine of the application. */
 export class MachineAccount {
   tally = 0;
+  /** See `Timing`. Only an order raises it, because releases that differ in their timers must take the same revisions. */
+  timing: number = Timing.none;
+  /** The `Timing` that the machine needs in this release. No image has it. */
+  neededTiming: number = Timing.none;
   stop: (MachineStop & { readonly missed: Missed }) | null = null;
   /** See `MachineStops.findLastSlot`. No image has it. */
   lastSlot = 0;
@@ -62,11 +73,42 @@ export class StopTable implements MachineStops {
   round = 0;
   keeper: number | null = null;
   doubted: readonly string[] = [];
+  untimed: MachineStops["untimed"] = [];
+  /** Whether every batch has a clock step. */
+  hasFixedClockSteps = false;
   readonly #accounts = new Map<string, MachineAccount>();
 
-  /** Returns the account of `machine`, and opens it if needed. */
-  open(machine: string): MachineAccount {
-    return this.#accounts.getOrInsertComputed(machine, () => new MachineAccount());
+  /** Returns the account of a machine that is part of the log. */
+  open(machine: string, neededTiming: number): MachineAccount {
+    const account = this.#accountOf(machine);
+    account.neededTiming = neededTiming;
+    this.isInForce = true;
+    this.#followTimings();
+    return account;
+  }
+
+  get verdicts(): MachineAccount {
+    return this.#accountOf(VERDICTS);
+  }
+
+  #accountOf(name: string): MachineAccount {
+    return this.#accounts.getOrInsertComputed(name, () => new MachineAccount());
+  }
+
+  raiseTimings(timings: MachineStops["untimed"]): void {
+    for (const [machine, timing] of timings) {
+      const account = this.#accounts.get(machine);
+      if (account !== undefined) account.timing = Math.max(account.timing, timing);
+    }
+    this.#followTimings();
+  }
+
+  #followTimings(): void {
+    const accounts = [...this.#accounts];
+    this.hasFixedClockSteps = accounts.some(([, { timing }]) => timing !== Timing.none);
+    this.untimed = accounts.flatMap(([machine, { timing, neededTiming }]) =>
+      neededTiming > timing ? [[machine, neededTiming] as const] : [],
+    );
   }
 
   find(machine: string): MachineStop | null {
@@ -82,7 +124,8 @@ export class StopTable implements MachineStops {
   }
 
   listTallies(): ReturnType<MachineStops["listTallies"]> {
-    return [...this.#accounts].map(([machine, { tally }]) => [machine, tally]);
+    const tallies = [...this.#accounts].map(([machine, { tally }]) => [machine, tally] as const);
+    return tallies.filter(([machine, tally]) => machine !== VERDICTS || tally !== 0);
   }
 
   findLastSlot(machine: string): number {
@@ -104,17 +147,26 @@ export class StopTable implements MachineStops {
    *
    * @param revision - that of the last step.
    */
-  obey(order: StopOrder, revision: number): boolean {
+  obey(order: Exclude<StopOrder, { kind: "time" }>, revision: number): boolean {
     const isCurrent = order.round === this.round;
     if (order.kind === "resume") return isCurrent && this.#release(order.machine);
     if (order.kind === "settle") return isCurrent && this.keeper !== null && this.#beginRound(null);
-    const suspects = order.suspects.filter(({ machine }) => this.#accounts.get(machine)?.stop === null);
+    const suspects = order.suspects.filter(
+      ({ machine }) => machine !== VERDICTS && this.#accounts.get(machine)?.stop === null,
+    );
     for (const suspect of suspects) {
       const missed = { endedSessions: [], survivingRevision: null };
       const revisionFrom = Math.min(suspect.revisionFrom, revision);
-      this.open(suspect.machine).stop = { ...suspect, revisionFrom, revisionTo: revision, isReleased: false, missed };
+      this.#accountOf(suspect.machine).stop = {
+        ...suspect,
+        revisionFrom,
+        revisionTo: revision,
+        isReleased: false,
+        missed,
+      };
     }
-    return (isCurrent || suspects.length > 0) && this.#beginRound(order.keeper);
+    if (!isCurrent && suspects.length === 0) return false;
+    return this.#beginRound(isCurrent ? order.keeper : (this.keeper ?? order.keeper));
   }
 
   #beginRound(keeper: number | null): true {
@@ -145,15 +197,17 @@ export class StopTable implements MachineStops {
 
   /** Returns no bytes while the table is as in a new log. */
   encode(): Uint8Array {
-    const used = [...this.#accounts].filter(([, { tally, stop }]) => tally !== 0 || stop !== null);
+    const used = [...this.#accounts].filter(
+      ([, { tally, timing, stop }]) => tally !== 0 || timing !== Timing.none || stop !== null,
+    );
     if (used.length === 0 && this.round === 0) return EMPTY;
     const accounts = used
       .sort(([one], [other]) => (one < other ? -1 : 1))
-      .map(([machine, { tally, stop }]) => {
-        if (stop === null) return [machine, tally, null] as const;
+      .map(([machine, { tally, timing, stop }]) => {
+        if (stop === null) return [machine, tally, timing, null] as const;
         const { cause, revisionFrom, revisionTo, isReleased, missed } = stop;
         const told = [missed.endedSessions, missed.survivingRevision] as const;
-        return [machine, tally, [cause, revisionFrom, revisionTo, isReleased, told]] as const;
+        return [machine, tally, timing, [cause, revisionFrom, revisionTo, isReleased, told]] as const;
       });
     return tableCodec.encode([this.round, this.keeper, accounts]);
   }
@@ -167,9 +221,10 @@ export class StopTable implements MachineStops {
     } catch (cause) {
       throw corruptImage("its stopped machines cannot be decoded", cause);
     }
-    for (const [machine, tally, stop] of accounts) {
-      const account = this.open(machine);
+    for (const [machine, tally, timing, stop] of accounts) {
+      const account = this.#accountOf(machine);
       account.tally = tally;
+      account.timing = timing;
       if (stop === null) continue;
       const [cause, revisionFrom, revisionTo, isReleased, [endedSessions, survivingRevision]] = stop;
       const missed = { endedSessions: [...endedSessions], survivingRevision };

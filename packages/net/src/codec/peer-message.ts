@@ -231,7 +231,7 @@ const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
       isInDoubt: checkBoolean,
     },
   ],
-  standing: [PeerTag.standing, { round: readNatural, mayKeep: checkBoolean, suspects: suspectsField }],
+  standing: [PeerTag.standing, { round: readNatural, claim: readNatural, suspects: suspectsField }],
   "details-wanted": [PeerTag.detailsWanted, { slot: readNatural, machine: readText, from: readNatural }],
   details: [PeerTag.details, { slot: readNatural, machine: readText, from: readNatural, digests: keyDigestsField }],
   "bytes-wanted": [PeerTag.bytesWanted, { slot: readNatural, position: readNatural, bytesMax: readNatural }],

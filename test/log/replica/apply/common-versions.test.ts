@@ -13,7 +13,7 @@ const jobs = fromReducer({ name: "jobs", version: 1, ...count });
 test("a log does not begin a machine that it must only keep, whatever the other nodes support", () => {
   const log = compose([rooms, jobs], { onlyIfPresent: ["rooms"] });
   const expected = [
-    ["session", 11],
+    ["session", 12],
     ["jobs", 1],
   ];
   assert.deepEqual(findCommonVersions(log, [log.machines, log.machines]), expected);

@@ -269,6 +269,7 @@ function startWithCalls(node: number) {
   const clock = { nowMs: () => time.nowMs };
   const audits = new Audits({
     context: { node, group: 1, clock, auditBudget, send: () => undefined, sender: () => null },
+    doubts: NO_DOUBTS,
     view: { leader: 2, otherMembers: [], membership: { members: membersOf([1, 2, 3]) } },
     applier: { appliedTo: 0, composite: { digest: 0, freezeMachines } },
     onDiverged: () => undefined,

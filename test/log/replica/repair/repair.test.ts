@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Health } from "../../../../packages/log/src/replica/apply/health.ts";
 import { Repair } from "../../../../packages/log/src/replica/repair/repair.ts";
-import { assertCases, Calls, entryOf, errorOf, failureOf, membersOf, senderOf } from "../fakes.ts";
+import { assertCases, Calls, entryOf, errorOf, failureOf, membersOf, senderOf, NO_DOUBTS } from "../fakes.ts";
 
 /** Well below and well above all times for which a replica waits for its peers. */
 const SHORT_MS = 500;
@@ -17,6 +17,7 @@ function stepsDown({ voters = [1, 2, 3], isTracked = true, report = null as obje
   let hasSteppedDown = false;
   const membership = { members: { voters: voters.map((node) => ({ node })), nonVoters: [] } };
   const repair = new Repair({
+    doubts: NO_DOUBTS,
     context: {
       node: 1,
       group: 1,
@@ -37,7 +38,7 @@ function stepsDown({ voters = [1, 2, 3], isTracked = true, report = null as obje
     audits: { agreedTo: 0, plan: { auditNow: nothing } },
     digests: { differingPeerCount: 0 },
     digestExchange: { repeat: nothing },
-    checkpoints: { isInstalling: true, restoredTo: 0 },
+    checkpoints: { error: null, isInstalling: true, restoredTo: 0 },
     membershipHistory: { membershipAt: () => membership },
     counters: { add: nothing },
   } as never);
@@ -154,8 +155,10 @@ function start({
       reset: calls.of("reset digests"),
       list: () => [],
     },
+    doubts: NO_DOUBTS,
     digestExchange: { repeat: calls.of("repeat digest") },
     checkpoints: {
+      error: null,
       isInstalling: false,
       isRequested,
       restoredTo: 2,

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor, type QuorateError } from "@quorate/base";
-import { compose, type Composite, fromReducer, machinesOf } from "@quorate/machine";
+import { keyed, RANGES_ADDRESS, rangesCommands, rangesMachine } from "@quorate/keyed";
+import { compose, type Composite, fromReducer, machinesOf, refuse } from "@quorate/machine";
+import { POSITIONS } from "@quorate/ranges";
+import { recorder, reserve, write } from "../../../machine/keyed-group.ts";
 import { type ClusterOptions, MemoryCluster, type Word, wordsDefinition } from "../../memory-cluster.ts";
-import { notes } from "../../../machine/log-of-machines.ts";
+import { changed, notes } from "../../../machine/log-of-machines.ts";
 
 /** A release that appends `suffix` to each word, and adds `bonus` to each result. Its log also has a healthy machine. */
-function release(suffix: string, bonus = 0): Composite {
+function release(suffix: string, bonus = 0, second = notes): Composite {
   const words = fromReducer({
     ...wordsDefinition,
     apply: (state, [, word], { revision }) => [
@@ -14,7 +17,7 @@ function release(suffix: string, bonus = 0): Composite {
       state.length + 1 + bonus,
     ],
   });
-  return compose([words, notes], { auditedOften: ["words", "notes"] });
+  return compose([words, second], { auditedOften: ["words", "notes"] });
 }
 
 const readsNodeId = (node: number): Composite => release(String(node));
@@ -321,4 +324,82 @@ test("a difference in one of Quorate's own machines stops no machine, and halts 
   cluster.time.run(10_000);
   for (const id of cluster.nodes.keys())
     assert.deepEqual([world.state(id).halt?.code, world.state(id).stops], ["DIVERGED", []]);
+});
+
+test("a second machine that begins to differ during a dispute is stopped too", () => {
+  const machine = (node: number): Composite =>
+    release(String(node), 0, fromReducer({ name: "notes", version: 1, initial: 0, apply: () => [node, node] }));
+  const world = new World({ machine });
+  world.client.appended("a");
+  world.untilStopped();
+  for (let count = 0; world.state().stops.length < 2; count++) {
+    assert.ok(count < 2_000 && world.state().keeper !== null, "it is stopped within the dispute");
+    world.note();
+  }
+  world.untilSettled();
+  assert.deepEqual(
+    world.state().stops.map((stop) => stop.machine),
+    ["words", "notes"],
+  );
+});
+
+test("if the keeper dies, a voter that has its state is preferred to a leader that has not", () => {
+  const world = new World({ nodes: 5, machine: readsNodeId });
+  const { cluster, first } = world;
+  const [copier, ...rest] = world.others.toReversed() as [number, ...number[]];
+  world.client.appended("a");
+  cluster.time.until("all have paused", () => world.others.every((id) => world.state(id).halt !== null));
+  for (const id of rest) cluster.network.cut(first, id);
+  cluster.time.until("one has the keeper's state", () => !world.state(copier).isInDoubt);
+  cluster.kill(first);
+  cluster.node(cluster.awaitLeader()).replica!.transferTo(rest[0]!, () => undefined);
+  world.untilSettled(30_000);
+  world.assertAllHave([`a${first}`]);
+});
+
+test("replicas do not wait for a keeper that cannot write its snapshot", () => {
+  const { first } = new World({});
+  const unsaveable = changed(notes, (machine) => {
+    const image = machine.image.bind(machine);
+    machine.image = () => (isBroken ? assert.fail("no image") : image());
+  });
+  let isBroken = false;
+  const world = new World({ machine: (node) => release(String(node), 0, node === first ? unsaveable : notes) });
+  isBroken = true;
+  world.client.appended("a");
+  world.cluster.time.until("both have paused", () => world.others.every((id) => world.state(id).halt !== null));
+  world.cluster.time.until("both go on", () => world.others.every((id) => world.state(id).halt === null), 15_000);
+  isBroken = false;
+  world.untilSettled(60_000);
+  world.assertAllHave([`a${first}`]);
+});
+
+test("a replica whose replay ends a transaction differently halts, because its keys may be wrong", () => {
+  const program = (isRefusing: boolean) => (): Composite => {
+    const rooms = keyed(fromReducer({ ...recorder, apply: (state) => (isRefusing ? refuse("no") : [state, null]) }));
+    return compose([rangesMachine([{ from: 0, end: POSITIONS }]), fromReducer(wordsDefinition), rooms], {
+      auditedOften: ["rooms"],
+    });
+  };
+  const world = new World({ nodes: 1, machine: program(false) });
+  const command = rangesCommands.encode(reserve("t", [write("a", "x")]));
+  world.cluster
+    .node(1)
+    .replica!.submit({ session: world.client.session, number: 9 }, 0, RANGES_ADDRESS, command, assert.ifError);
+  world.cluster.time.run(2_000);
+  world.restartAll(program(true));
+  world.cluster.time.run(10_000);
+  assert.equal(world.state(1).halt?.code, "DIVERGED");
+});
+
+test("the leader fixes the revisions of a machine with a timer before its first command", () => {
+  const machine = (node: number): Composite => {
+    const timer = { dueMs: (state) => (node === 1 && state.length > 0 ? 0 : Infinity), fire: () => [] };
+    return compose([fromReducer({ ...wordsDefinition, timer }), notes]);
+  };
+  const world = new World({ machine });
+  world.client.appended("a");
+  world.note();
+  world.cluster.settle();
+  assert.equal(new Set(world.cluster.replicas.map((replica) => replica.state().revision)).size, 1);
 });

@@ -21,7 +21,7 @@ export interface UpgradeContext {
   members(): Members;
   /** Whether an upgrade of `machine` has failed in this process, so that it is not proposed again. */
   hasFailed?(machine: string): boolean;
-  /** Whether replicas differ. A new version would then keep the old code from replaying the log (stop rules 5 and 8). */
+  /** Whether this state may be wrong. A new version would then keep the old code from replaying the log (stop rules 5 and 8). */
   isDisputed?(): boolean;
   /** Called if a machine throws while it makes its initial state, or the input of its upgrade. */
   onUnprepared(machine: string, version: number, thrown: unknown): void;

@@ -56,6 +56,8 @@ export interface Dissent extends Pick<Difference, "slotFrom" | "slotTo"> {
 export interface DissentListener {
   isRefuted(): boolean;
   raise(dissent: Dissent): void;
+  /** Has these machines stopped, although this replica has the state that counts. */
+  contest(machines: readonly string[]): void;
   agreed(slot: number): void;
   /** A majority has agreed with the keeper of this round. */
   majorityAgreed(round: number): void;
@@ -88,8 +90,11 @@ export class Audits {
   readonly plan: AuditPlan;
   /** The last slot at which the state is known to be that of the majority. */
   agreedTo: number;
-  /** The revision at the last audit on which this process has agreed; 0 if there is none. */
-  agreedRevision = 0;
+  /**
+   * The last audit on which this process has agreed with a majority or a seal. Unlike `agreedTo`, a keeper alone does not
+   * raise it. The revision is 0 if there is none.
+   */
+  confirmed: { readonly slot: number; readonly revision: number };
   /** How long all audits have taken since the replica started. */
   spentMs = 0;
   readonly #parts: AuditParts;
@@ -118,6 +123,7 @@ export class Audits {
     const { context, applier } = parts;
     this.#parts = parts;
     this.agreedTo = applier.appliedTo;
+    this.confirmed = { slot: applier.appliedTo, revision: 0 };
     this.plan = new AuditPlan(context, applier, () => this.#unfinished.length > 0);
     context.auditBudget.set(context.group, 0);
   }
@@ -161,7 +167,7 @@ export class Audits {
       const isRefuted = sealed.isComplete && sealed.findDifference(seal) !== null && !this.#parts.context.isTrusted;
       if (isRefuted && this.agreedTo > sealed.agreedToBefore) {
         this.agreedTo = sealed.agreedToBefore;
-        this.agreedRevision = 0;
+        this.confirmed = { slot: Math.min(this.confirmed.slot, this.agreedTo), revision: 0 };
       }
       this.#judge(sealed);
     }
@@ -183,8 +189,10 @@ export class Audits {
     if (audit === undefined) return;
     for (const digests of audit.reports.values())
       if (findDiffering(digests, report.digests).length > 0) this.#disputedTo = Math.max(this.#disputedTo, audit.slot);
-    if (this.#voters.some(({ node, incarnation }) => node === from.node && incarnation === from.incarnation))
-      audit.reports.set(from.node, report.digests);
+    const isVoter = this.#voters.some(
+      ({ node, incarnation }) => node === from.node && incarnation === from.incarnation,
+    );
+    if (isVoter && report.digests.length > 0) audit.reports.set(from.node, report.digests);
     if (report.wantsAnswer && audit.isComplete) this.#send(audit, [from.node], false);
     this.#judge(audit);
   }
@@ -357,10 +365,19 @@ export class Audits {
       return;
     }
     if (doubts.isRefuted()) this.#unsent.push(audit);
-    if (audit.slot > this.agreedTo) this.#agree(audit);
-    if (!this.#hasMajority(audit)) return;
+    const isConfirmed = this.#hasMajority(audit);
+    if (audit.slot >= this.agreedTo) this.#agree(audit, isConfirmed);
+    if (!isConfirmed) return this.#contestOthers(audit);
     this.plan.seal(audit.slot, audit.digests, audit.isFull, this.#nowMs);
     doubts.majorityAgreed(audit.round);
+  }
+
+  /** The keeper never doubts. But a further machine on which no majority agrees with it would keep the dispute open. */
+  #contestOthers(audit: Audit): void {
+    const differing = [...audit.reports.values()].map((digests) => audit.listSuspects(digests));
+    const lacksMajority = (machine: string): boolean =>
+      !this.#isMajority(1 + differing.filter((each) => !each.includes(machine)).length);
+    this.#parts.doubts.contest([...new Set(differing.flat())].filter(lacksMajority));
   }
 
   #isMajority(count: number): boolean {
@@ -375,9 +392,9 @@ export class Audits {
     return this.#isMajority(alike.length + Number(counts));
   }
 
-  #agree({ slot, revision }: Audit): void {
+  #agree({ slot, revision }: Audit, isConfirmed: boolean = true): void {
     this.agreedTo = slot;
-    this.agreedRevision = revision;
+    if (isConfirmed) this.confirmed = { slot, revision };
     if (this.#doubt !== null && this.#doubt.audit.slot <= slot) this.#doubt = null;
     this.#parts.doubts.agreed(slot);
   }
@@ -390,7 +407,8 @@ export class Audits {
     this.#doubt = kind === "no-majority" ? { ...finding, untilMs: Infinity } : null;
     if (audit.dissentKind === kind) return;
     audit.dissentKind = kind;
-    const slots = { slotFrom: this.agreedTo + 1, slotTo: audit.slot, revisionFrom: this.agreedRevision + 1 };
+    const { slot, revision } = this.confirmed;
+    const slots = { slotFrom: Math.min(slot + 1, audit.slot), slotTo: audit.slot, revisionFrom: revision + 1 };
     this.#parts.doubts.raise({ kind, machines, ...slots, peer, witnesses: [...audit.reports.keys()] });
   }
 
@@ -421,10 +439,12 @@ export class Audits {
     }
   }
 
-  #send({ slot, digests }: Audit, to: readonly number[], wantsAnswer: boolean): void {
+  /** A refuted replica still asks for the digests of its peers, but withholds its own (stop rule 8). */
+  #send(audit: Audit, to: readonly number[], wantsAnswer: boolean): void {
     const { send, sender } = this.#parts.context;
-    if (to.length > 0 && !this.#parts.doubts.isRefuted())
-      send(sender(), to, { kind: "audit", slot, digests, wantsAnswer, isInDoubt: this.#doubt !== null });
+    const digests = this.#parts.doubts.isRefuted() ? [] : audit.digests;
+    if (to.length > 0)
+      send(sender(), to, { kind: "audit", slot: audit.slot, digests, wantsAnswer, isInDoubt: this.#doubt !== null });
   }
 }
 

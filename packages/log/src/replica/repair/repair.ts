@@ -64,6 +64,8 @@ const READ_PATIENCE_MS = 2_000;
 const HEARD_MS_MAX = 3_000;
 /** A replica that has paused for a snapshot goes on if no peer has had one for this long. */
 const SOURCE_WAIT_MS = 2_000;
+/** It also goes on if the snapshot has not begun to arrive after this time. */
+const PAUSE_MS_MAX = 120_000;
 const REBUILD_RETRY_MS_MAX = 60_000;
 /** After a failed attempt, it also rests this many times as long as that has taken, up to the second limit. */
 const REST_FACTOR = 4;
@@ -195,7 +197,8 @@ export class Repair {
       stops!.findLastSlot(machine) > 0 ? machine : [],
     );
     if (kind === "unchecked" || machines.length === 0) this.diverge({ kind, machine: "", ...slots }, 0);
-    else doubts.raise({ kind, machines, ...slots, revisionFrom: audits.agreedRevision + 1, peer: 0, witnesses: [] });
+    else
+      doubts.raise({ kind, machines, ...slots, revisionFrom: audits.confirmed.revision + 1, peer: 0, witnesses: [] });
   }
 
   /** Must be called when the replica is closed. */
@@ -401,8 +404,8 @@ export class Repair {
       failedIndex: agreement.failedIndexIn(appliedTo + 1),
       // Any later state repairs damage, so it claims the earliest slot.
       divergedAt: this.#search?.difference.slotTo ?? (this.#lacksRows ? 1 : 0),
-      // A replica in doubt takes no checkpoint, so no peer must wait for one.
-      agreedTo: doubts.isInDoubt ? 0 : agreedTo,
+      // No peer must wait for a snapshot that this replica cannot write.
+      agreedTo: doubts.isInDoubt || checkpoints.error !== null ? 0 : agreedTo,
       rulings: agreement.durableRulings,
     });
   }
@@ -424,12 +427,29 @@ export class Repair {
     if (mayGoOn && this.#waitsInVain(wait, nowMs)) this.#goOn(nowMs);
   }
 
-  /** A peer may also fail to write its snapshot. The entries that pile up here would then stall the whole group. */
   #waitsInVain(wait: Wait, nowMs: number): boolean {
     const { context, checkpoints, queue } = this.#parts;
     if (checkpoints.isInstalling) return false;
     if (nowMs - wait.sourceMs >= SOURCE_WAIT_MS) return true;
-    return queue.bytes > context.limits.waitingBytesMax / 2 && !context.snapshotReceiver.isReceiving(context.group);
+    if (context.snapshotReceiver.isReceiving(context.group)) return false;
+    if (nowMs - wait.sinceMs >= PAUSE_MS_MAX) return true;
+    // With a full queue, it would soon stop voting.
+    return queue.bytes > context.limits.waitingBytesMax / 2 && this.#isNeededForQuorum(wait, nowMs);
+  }
+
+  /** Of several voters that have paused, that with the lowest id stays so. Under load, a large snapshot would never catch up otherwise. */
+  #isNeededForQuorum(wait: Wait, nowMs: number): boolean {
+    const { context, view } = this.#parts;
+    const { voters } = view.membership.members;
+    const voting = voters.filter(({ node }) => {
+      const peer = wait.peers.get(node);
+      return (
+        peer !== undefined &&
+        nowMs - peer.heardMs < HEARD_MS_MAX &&
+        (peer.progress.divergedAt === 0 || node > context.node)
+      );
+    });
+    return 2 * voting.length <= voters.length;
   }
 
   #goOn(nowMs: number): void {

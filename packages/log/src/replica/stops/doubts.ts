@@ -5,6 +5,7 @@
  * 1. An audit or the check of a replay raises a doubt. The replica then answers no query of these machines, and takes no checkpoint.
  * 2. If it has answered their callers, it objects, until the log has stopped them. A leader's doubt stops them too (`StopOrders`).
  * 3. If another state overrules its own, it pauses to fetch that state (`Repair`), and goes on if no peer can send it.
+ *    If transactions have ended differently, keys may be wrong too. It then halts until it has that state.
  * 4. The doubt ends with a snapshot, with an audit on which it agrees, or when the log names this replica as the keeper.
  *
  * Invariants:
@@ -12,8 +13,9 @@
  * - A refuted replica stays so until a seal, a peer that is not refuted, or an order vouches for its state.
  */
 import { nextBackoffMs } from "@quorate/base";
-import { type MachineStops, machineStopped, NO_KEEPER, type StopCause, type Suspect } from "@quorate/machine";
+import { type MachineStops, machineStopped, type StopCause, type Suspect, VERDICTS } from "@quorate/machine";
 import { type Entry, nodeOf } from "@quorate/paxos";
+import { Claim } from "../../transport/fault-messages.ts";
 import type { Applier } from "../apply/applier.ts";
 import type { Difference } from "../apply/halt-errors.ts";
 import type { Audits, Dissent } from "../audit/audits.ts";
@@ -22,7 +24,7 @@ import type { ReplicaContext } from "../context/replica-context.ts";
 import type { EngineView } from "../engine/engine-view.ts";
 import { Terms } from "./terms.ts";
 
-/** How often a replica tells the leader that it objects, or that it can be the keeper. */
+/** How often a replica tells the leader its standing. */
 const TELL_MS = 500;
 /** A replica that has found no peer with the right state asks again with exponential backoff. */
 const FETCH_RETRY_MS_MIN = 10_000;
@@ -45,8 +47,8 @@ export interface DoubtParts {
   onUnreadable(): void;
   /** Called when the log has named this replica as the keeper. */
   onKeeper(slot: number): void;
-  /** Pauses the replica to fetch a snapshot. `peer` has the other state; 0 if none is known. */
-  fetch(difference: Omit<Difference, "key" | "suspects">, peer: number): void;
+  /** See `Repair.diverge`. */
+  fetch(difference: Omit<Difference, "key" | "suspects">, peer: number, mayGoOn: boolean): void;
 }
 
 interface Doubt {
@@ -55,6 +57,8 @@ interface Doubt {
   /** Those of all signs. */
   readonly suspects: readonly Suspect[];
   readonly isRefuted: boolean;
+  /** Whether a majority, a seal or a keeper has had another state. */
+  readonly isOverruled: boolean;
 }
 
 export class Doubts {
@@ -68,6 +72,11 @@ export class Doubts {
   #tellAtMs = Infinity;
   /** `MachineStops.round` after the last applied batch. */
   #round: number;
+  /** The round of the last snapshot that this replica has installed. */
+  #installedRound = -1;
+  /** `stops` until `#keepLastSlots` has seen its replacement. */
+  #ownStops: MachineStops | undefined;
+  readonly #earlierSlots = new Map<string, number>();
   /** The stopped machines that the operator has been told of. */
   #reported: readonly string[] = [];
   /** The revision with which this process began. */
@@ -76,6 +85,7 @@ export class Doubts {
   constructor(parts: DoubtParts) {
     this.#parts = parts;
     this.#round = this.stops?.round ?? 0;
+    this.#ownStops = this.stops;
     this.#startRevision = parts.applier.composite.revision;
     if ((this.stops?.keeper ?? null) !== null) this.#tellAtMs = -Infinity;
   }
@@ -103,19 +113,20 @@ export class Doubts {
     return this.#doubt?.dissent.witnesses ?? [];
   }
 
-  /** Stop rule 8. */
-  get mayKeep(): boolean {
-    return !this.isRefuted && this.#parts.isCurrent();
+  /** See `Claim`. */
+  get claim(): number {
+    if (this.isRefuted || !this.#parts.isCurrent()) return Claim.none;
+    if (this.#doubt === null) return Claim.undoubted;
+    return this.#doubt.isOverruled ? Claim.overruled : Claim.contested;
   }
 
   get dueMs(): number {
     return Math.min(this.#tellAtMs, this.#mayFetch ? this.#fetchAtMs : Infinity);
   }
 
-  /** Returns the node that has last answered for one of `suspects`; 0 if that is not known. */
-  findLastAnswerer(suspects: readonly Suspect[]): number {
-    const slots = suspects.map(({ machine }) => this.stops!.findLastSlot(machine));
-    return this.#terms.findProposer(Math.max(0, ...slots));
+  /** Returns the node that has last answered for one of `machines`; 0 if that is not known. */
+  findLastAnswerer(machines: readonly string[]): number {
+    return this.#terms.findProposer(Math.max(0, ...machines.map((machine) => this.#findLastSlot(machine))));
   }
 
   /** Must be called after each batch that took effect, before the audits hear of it. */
@@ -124,11 +135,13 @@ export class Doubts {
     if (stops?.isInForce !== true) return;
     this.#terms.add(slot, nodeOf(origin));
     if (stops.round !== this.#round) this.#beginRound(stops, slot);
+    else if (stops.untimed.length > 0) this.#parts.onChanged();
   }
 
   raise(dissent: Dissent): void {
     const { context, counters, onChanged, onUnreadable } = this.#parts;
-    const { kind, machines, slotFrom } = dissent;
+    const { kind, slotFrom, slotTo, peer } = dissent;
+    const machines = dissent.machines.filter((machine) => machine !== VERDICTS);
     const stops = this.stops!;
     const cause = this.#findCause(kind);
     // The state with which this process began may have differed already, but not from its own record.
@@ -141,12 +154,43 @@ export class Doubts {
     );
     const isRefuted = this.isRefuted || kind === "replayed" || (kind === "sealed" && !isAcknowledged);
     if (this.#doubt === null) counters.add("diverged");
-    this.#doubt = { dissent, suspects: mergeSuspects(this.suspects, found), isRefuted };
+    const isOverruled = this.#doubt?.isOverruled === true || kind !== "no-majority";
+    this.#doubt = {
+      dissent: { ...dissent, machines },
+      suspects: mergeSuspects(this.suspects, found),
+      isRefuted,
+      isOverruled,
+    };
     this.objections = mergeSuspects(this.objections, answered).filter(({ machine }) => stops.find(machine) === null);
-    if (kind !== "no-majority") this.#fetchAtMs = -Infinity;
+    // If the last snapshot has not helped, the machine's own image differs, and the next one will not help either.
+    if (kind !== "no-majority")
+      this.#fetchAtMs = Math.min(
+        this.#fetchAtMs,
+        this.#installedRound === stops.round && kind === "keeper"
+          ? this.#takeRetryMs(context.clock.nowMs())
+          : -Infinity,
+      );
     const doubted = this.suspects.map(({ machine }) => machine);
     if (doubted.length > stops.doubted.length) onUnreadable();
     stops.doubted = doubted;
+    this.#tellAtMs = -Infinity;
+    onChanged();
+    context.wake();
+    const hasToldVerdicts = !isRefuted && kind !== "keeper" && this.findLastAnswerer(dissent.machines) === context.node;
+    if (dissent.machines.includes(VERDICTS) && !hasToldVerdicts)
+      this.#parts.fetch({ kind, machine: machines[0] ?? "", slotFrom, slotTo }, peer, false);
+  }
+
+  /** See `DissentListener`. */
+  contest(machines: readonly string[]): void {
+    const { context, audits, onChanged } = this.#parts;
+    const running = machines.filter((machine) => machine !== VERDICTS && this.stops!.find(machine) === null);
+    if (running.length === 0) return;
+    const facts = { cause: this.#findCause("no-majority"), revisionFrom: audits.confirmed.revision + 1 };
+    this.objections = mergeSuspects(
+      this.objections,
+      running.map((machine) => ({ machine, ...facts })),
+    );
     this.#tellAtMs = -Infinity;
     onChanged();
     context.wake();
@@ -154,25 +198,34 @@ export class Doubts {
 
   /** Ends the doubt if this replica has agreed on the audit at `slot`, or on a later one than has raised it. */
   agreed(slot: number): void {
+    this.#fetchRetryMs = FETCH_RETRY_MS_MIN;
     if (this.#doubt !== null && this.#doubt.dissent.slotTo <= slot) this.#endDoubt();
   }
 
   /** Must be called when a snapshot has replaced the state. An objection outlasts it. */
   snapshotInstalled(): void {
+    this.#keepLastSlots();
+    this.#installedRound = this.stops?.round ?? -1;
     this.#endDoubt();
     if (this.stops?.isInForce === true) this.#beginRound(this.stops, this.#parts.applier.appliedTo);
   }
 
   /** Must be called when the state was built anew from this replica's own snapshot and log. */
   stateRebuilt(): void {
+    this.#keepLastSlots();
     if (this.stops !== undefined) this.stops.doubted = this.suspects.map(({ machine }) => machine);
   }
 
   /** Must be called when the replica goes on without the snapshot for which it had paused. */
   fetchFailed(nowMs: number): void {
     // In a dispute, the keeper's next audit shows that it is back.
-    this.#fetchAtMs = this.stops!.keeper === null ? nowMs + this.#fetchRetryMs : Infinity;
+    this.#fetchAtMs = this.stops!.keeper === null ? this.#takeRetryMs(nowMs) : Infinity;
+  }
+
+  #takeRetryMs(nowMs: number): number {
+    const retryAtMs = nowMs + this.#fetchRetryMs;
     this.#fetchRetryMs = nextBackoffMs(this.#fetchRetryMs, FETCH_RETRY_MS_MAX);
+    return retryAtMs;
   }
 
   turn(nowMs: number): void {
@@ -180,7 +233,7 @@ export class Doubts {
     if (nowMs < this.#fetchAtMs || !this.#mayFetch) return;
     const { kind, machines, slotFrom, slotTo, peer } = this.#doubt!.dissent;
     this.#fetchAtMs = Infinity;
-    this.#parts.fetch({ kind, machine: machines[0] ?? "", slotFrom, slotTo }, peer);
+    this.#parts.fetch({ kind, machine: machines[0] ?? "", slotFrom, slotTo }, peer, true);
   }
 
   /** A leader first stops what it doubts. The rest of a replay may name this replica as the keeper. */
@@ -193,7 +246,19 @@ export class Doubts {
   }
 
   #hasAnswered(machine: string, slotAfter: number): boolean {
-    return this.#terms.hasProposed(this.#parts.context.node, slotAfter, this.stops!.findLastSlot(machine));
+    return this.#terms.hasProposed(this.#parts.context.node, slotAfter, this.#findLastSlot(machine));
+  }
+
+  #findLastSlot(machine: string): number {
+    return Math.max(this.stops!.findLastSlot(machine), this.#earlierSlots.get(machine) ?? 0);
+  }
+
+  /** A state that replaces another one does not know when this process has run its machines. */
+  #keepLastSlots(): void {
+    const replaced = this.#ownStops;
+    for (const [machine] of replaced?.listTallies() ?? [])
+      this.#earlierSlots.set(machine, Math.max(replaced!.findLastSlot(machine), this.#earlierSlots.get(machine) ?? 0));
+    this.#ownStops = this.stops;
   }
 
   #findCause(kind: Dissent["kind"]): StopCause {
@@ -228,7 +293,6 @@ export class Doubts {
   #endDoubt(): void {
     this.#doubt = null;
     this.#fetchAtMs = Infinity;
-    this.#fetchRetryMs = FETCH_RETRY_MS_MIN;
     if (this.stops !== undefined) this.stops.doubted = [];
     this.#parts.onChanged();
   }
@@ -236,11 +300,10 @@ export class Doubts {
   #tell(nowMs: number): void {
     const { context, view } = this.#parts;
     const { round, keeper } = this.stops!;
-    const isAwaited = keeper === NO_KEEPER || keeper === context.node;
-    this.#tellAtMs = isAwaited || this.objections.length > 0 ? nowMs + TELL_MS : Infinity;
+    this.#tellAtMs = keeper !== null || this.objections.length > 0 ? nowMs + TELL_MS : Infinity;
     if (this.#tellAtMs === Infinity || view.otherLeader === 0) return;
-    const { mayKeep, objections: suspects } = this;
-    context.send(context.sender(), [view.otherLeader], { kind: "standing", round, mayKeep, suspects });
+    const { claim, objections: suspects } = this;
+    context.send(context.sender(), [view.otherLeader], { kind: "standing", round, claim, suspects });
   }
 }
 

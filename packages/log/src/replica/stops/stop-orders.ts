@@ -1,5 +1,5 @@
 /**
- * Decides which order the leader gives (stop rules 3 and 6 to 9), and has the disputed state audited until it is settled.
+ * Decides which order the leader gives (stop rules 1, 3 and 6 to 9), and has the disputed state audited until it is settled.
  *
  * The order follows from the applied state and from what this replica knows. It rides on every batch until it is applied, so
  * no command can overtake a stop, and a new leader needs no handover. Its round makes the copies harmless.
@@ -16,15 +16,15 @@ import {
 import type { Ballot, Sender } from "@quorate/paxos";
 import type { Done } from "../../disk/disk.ts";
 import { noLeader } from "../../errors.ts";
-import type { Standing } from "../../transport/fault-messages.ts";
+import { Claim, type Standing } from "../../transport/fault-messages.ts";
 import type { Audits } from "../audit/audits.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 import type { EngineView } from "../engine/engine-view.ts";
 import type { BatchOrders } from "../requests/batcher.ts";
 import { type Doubts, mergeSuspects } from "./doubts.ts";
 
-/** A voter that has said this recently that it can be the keeper is named. */
-const CLAIM_MS = 2_000;
+/** Each running voter tells its claim at least twice within this time. */
+const CLAIM_MS = 1_500;
 /** A restart usually takes less, and only the keeper may have the acknowledged state. */
 const KEEPER_SILENT_MS = 10_000;
 /** An order that was not applied within this time was in a void batch. */
@@ -32,8 +32,8 @@ const ORDER_LOST_MS = 1_000;
 /** A dispute is audited with exponential backoff, because a large snapshot takes long. */
 const AUDIT_MS_MIN = 1_000;
 const AUDIT_MS_MAX = 30_000;
-/** An order must fit in the room that `batchBytesAtMost` leaves. Further suspects follow in the next one. */
-const SUSPECTS_MAX = 3;
+/** An order must fit in the room that `batchBytesAtMost` leaves. Further machines follow in the next one. */
+const MACHINES_MAX = 3;
 
 /** What `StopOrders` needs from its replica. */
 export interface OrderParts {
@@ -52,10 +52,10 @@ export class StopOrders implements BatchOrders {
   dueMs: number = Infinity;
   readonly #parts: OrderParts;
   /** The ballot and the round to which the following fields belong. */
-  #term = { ballot: 0, round: 0 };
+  #term = { ballot: 0, round: 0, sinceMs: 0 };
   #objections: readonly Suspect[] = [];
-  /** When each voter has last said that it can be the keeper. */
-  readonly #claimedMs = new Map<number, number>();
+  /** The last claim of each voter. */
+  readonly #claims = new Map<number, { readonly claim: number; readonly heardMs: number }>();
   #keeperHeardMs = 0;
   #auditAtMs = Infinity;
   #auditPauseMs = AUDIT_MS_MIN;
@@ -67,7 +67,7 @@ export class StopOrders implements BatchOrders {
     this.#parts = parts;
   }
 
-  receive(from: Sender, { round, mayKeep, suspects }: Standing): void {
+  receive(from: Sender, { round, claim, suspects }: Standing): void {
     const { context, view, doubts } = this.#parts;
     const nowMs = context.clock.nowMs();
     // The sender has not applied the last order, which may have answered it. It tells again.
@@ -75,10 +75,9 @@ export class StopOrders implements BatchOrders {
     this.#followTerm(doubts.stops, nowMs);
     this.#objections = mergeSuspects(this.#objections, suspects);
     const { voters } = view.membership.members;
-    if (!mayKeep || !voters.some(({ node, incarnation }) => node === from.node && incarnation === from.incarnation))
-      return;
-    this.#claimedMs.set(from.node, nowMs);
-    if (from.node === doubts.stops.keeper) this.#keeperHeardMs = nowMs;
+    if (!voters.some(({ node, incarnation }) => node === from.node && incarnation === from.incarnation)) return;
+    this.#claims.set(from.node, { claim, heardMs: nowMs });
+    if (from.node === doubts.stops.keeper && claim !== Claim.none) this.#keeperHeardMs = nowMs;
   }
 
   majorityAgreed(round: number): void {
@@ -106,7 +105,11 @@ export class StopOrders implements BatchOrders {
     else if (this.batchDueMs === Infinity) this.batchDueMs = nowMs;
     this.activation = order === null ? null : orderActivation(order);
     this.dueMs = Infinity;
-    if (stops.keeper === null || stops.keeper === NO_KEEPER || openBallot() === 0) return;
+    if (stops.keeper === null || openBallot() === 0) return;
+    if (stops.keeper === NO_KEEPER) {
+      if (nowMs < this.#term.sinceMs + CLAIM_MS) this.dueMs = this.#term.sinceMs + CLAIM_MS;
+      return;
+    }
     if (nowMs >= this.#auditAtMs) this.#orderAudit(nowMs);
     const isWatching = order === null && stops.keeper !== this.#parts.context.node;
     this.dueMs = Math.min(this.#auditAtMs, isWatching ? this.#keeperHeardMs + KEEPER_SILENT_MS : Infinity);
@@ -122,7 +125,7 @@ export class StopOrders implements BatchOrders {
   #followTerm({ round }: MachineStops, nowMs: number): void {
     const ballot = this.#parts.openBallot();
     if (ballot === this.#term.ballot && round === this.#term.round) return;
-    this.#term = { ballot, round };
+    this.#term = { ballot, round, sinceMs: nowMs };
     this.#objections = [];
     this.#keeperHeardMs = nowMs;
     this.#auditAtMs = nowMs;
@@ -132,30 +135,39 @@ export class StopOrders implements BatchOrders {
 
   #findOrder(stops: MachineStops, nowMs: number): StopOrder | null {
     const { doubts } = this.#parts;
-    const { round, keeper } = stops;
     const owesStop = doubts.isInDoubt || doubts.objections.length > 0 || this.#objections.length > 0;
-    if (!owesStop && keeper === null && this.#resumptions.length === 0) return null;
-    const suspects = mergeSuspects(mergeSuspects(doubts.objections, this.#objections), doubts.suspects)
-      .filter(({ machine }) => stops.find(machine) === null)
-      .slice(0, SUSPECTS_MAX);
-    if (keeper === null && (suspects.length > 0 || doubts.isInDoubt))
-      return { kind: "stop", round, keeper: this.#chooseKeeper(suspects, nowMs), suspects };
-    if (keeper !== null) {
-      const next = this.#keepsRole(keeper, nowMs) ? keeper : this.#replaceKeeper(stops, nowMs);
-      if (next !== keeper || suspects.length > 0) return { kind: "stop", round, keeper: next, suspects };
-      if (this.#agreedRound === round) return { kind: "settle", round };
-    }
-    const resumed = this.#resumptions.find(({ machine }) => stops.find(machine)?.isReleased === false);
-    return resumed === undefined ? null : { kind: "resume", round, machine: resumed.machine };
+    const order = owesStop || stops.keeper !== null ? this.#findDisputeOrder(stops, nowMs) : null;
+    if (order !== null) return order;
+    if (stops.untimed.length > 0) return { kind: "time", timings: stops.untimed.slice(0, MACHINES_MAX) };
+    for (const { machine } of this.#resumptions)
+      if (stops.find(machine)?.isReleased === false) return { kind: "resume", round: stops.round, machine };
+    return null;
   }
 
+  #findDisputeOrder(stops: MachineStops, nowMs: number): StopOrder | null {
+    const { doubts } = this.#parts;
+    const { round, keeper } = stops;
+    const suspects = mergeSuspects(mergeSuspects(doubts.objections, this.#objections), doubts.suspects)
+      .filter(({ machine }) => stops.find(machine) === null)
+      .slice(0, MACHINES_MAX);
+    if (keeper === null) {
+      if (suspects.length === 0 && !doubts.isInDoubt) return null;
+      return { kind: "stop", round, keeper: this.#chooseKeeper(suspects, nowMs), suspects };
+    }
+    const next = this.#keepsRole(keeper, nowMs) ? keeper : this.#replaceKeeper(stops, nowMs);
+    if (next !== keeper || suspects.length > 0) return { kind: "stop", round, keeper: next, suspects };
+    return this.#agreedRound === round ? { kind: "settle", round } : null;
+  }
+
+  /** Without a node that has answered, the dispute first has no keeper, so that all voters tell their claims. */
   #chooseKeeper(suspects: readonly Suspect[], nowMs: number): number {
     const { context, doubts } = this.#parts;
     if (doubts.isRefuted) return NO_KEEPER;
-    const answerer = doubts.findLastAnswerer(suspects);
-    return this.#listClaimants(nowMs).includes(answerer) || doubts.witnesses.includes(answerer)
-      ? answerer
-      : context.node;
+    const answerer = doubts.findLastAnswerer(suspects.map(({ machine }) => machine));
+    const isHeard =
+      this.#listClaims(nowMs).some(({ node }) => node === answerer) || doubts.witnesses.includes(answerer);
+    if (answerer === context.node || isHeard) return answerer;
+    return doubts.claim === Claim.undoubted ? context.node : NO_KEEPER;
   }
 
   #keepsRole(keeper: number, nowMs: number): boolean {
@@ -165,17 +177,24 @@ export class StopOrders implements BatchOrders {
     return keeper !== NO_KEEPER && (openBallot() === 0 || nowMs < this.#keeperHeardMs + KEEPER_SILENT_MS);
   }
 
+  /** Returns the voter with the best claim. Among equal ones, the leader needs no snapshot. */
   #replaceKeeper(stops: MachineStops, nowMs: number): number {
-    const { context, doubts } = this.#parts;
-    if (doubts.mayKeep) return context.node;
+    const { context, doubts, openBallot } = this.#parts;
+    const own = doubts.claim === Claim.none ? [] : [{ node: context.node, claim: doubts.claim }];
+    const [best] = [...own, ...this.#listClaims(nowMs)].toSorted((one, other) => other.claim - one.claim);
+    if (best?.claim === Claim.undoubted) return best.node;
+    const hasHeardAll = openBallot() !== 0 && nowMs >= this.#term.sinceMs + CLAIM_MS;
+    if (!hasHeardAll) return NO_KEEPER;
     // An operator who resumes a machine accepts the state that is left.
-    const isAccepted = stops.list().some(({ isReleased }) => isReleased);
-    const fallback = isAccepted && stops.keeper === NO_KEEPER ? context.node : NO_KEEPER;
-    return doubts.isRefuted ? (this.#listClaimants(nowMs)[0] ?? fallback) : stops.keeper!;
+    const isAccepted = stops.keeper === NO_KEEPER && stops.list().some(({ isReleased }) => isReleased);
+    return best?.node ?? (isAccepted ? context.node : NO_KEEPER);
   }
 
-  #listClaimants(nowMs: number): readonly number[] {
-    return [...this.#claimedMs].flatMap(([node, claimedMs]) => (nowMs - claimedMs < CLAIM_MS ? node : []));
+  /** Returns the other voters that could be the keeper. */
+  #listClaims(nowMs: number): readonly { readonly node: number; readonly claim: number }[] {
+    return [...this.#claims].flatMap(([node, { claim, heardMs }]) =>
+      claim !== Claim.none && nowMs - heardMs < CLAIM_MS ? { node, claim } : [],
+    );
   }
 
   #orderAudit(nowMs: number): void {

@@ -149,7 +149,6 @@ export class OldLog implements MachineContext {
       shardable: null,
       firstCalls: null,
       isSystem: false,
-      mayBeDue: machine.dueMs !== undefined,
       account: null,
       old,
       machine,
