@@ -4,6 +4,7 @@
  * - `rows/`: the memtable of keys that may be on disk.
  * - `contract/`: what a machine must do, and the rules of each log version.
  * - `session/`: sessions, by which each request is applied once.
+ * - `stops/`: the tallies of the application's machines, and which of these are stopped.
  * - `step/`: applies a batch. It knows no machine by name.
  * - `date/`: the machine that gives a log its date.
  * - `state/`: immutable states, and their encoding.

@@ -15,7 +15,8 @@
  * A node cannot serve without the main group, so each failure of that group stops the node.
  *
  * These do not end a replica. It reports them, shows them in its state, and tries again:
- * - A call of a machine fails, the state differs, rows cannot be read, or a rebuild fails. It halts (`Repair`).
+ * - A call of a machine fails, Quorate's own state differs, rows cannot be read, or a rebuild fails. It halts (`Repair`).
+ * - A machine of the application differs. The log stops that machine (`Doubts`).
  * - A machine throws in a checkpoint or an audit. The replica keeps its log, and does not compare that machine.
  * - A peer's snapshot is damaged or cannot be read from the disk. The peer offers it again.
  */
