@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { refuse } from "@quorate/machine";
+import { DELETE_STATE, refuse } from "@quorate/machine";
 import { actor, serveActors } from "@quorate/sdk";
 import { PROMPT } from "../../sim/src/campaign/scenarios/workloads/worker-network.ts";
 import { startCluster } from "../cluster/virtual-cluster.ts";
@@ -18,6 +18,7 @@ test("a handler that throws or returns rubbish fails its own call, and changes n
     nothing: () => undefined,
     short: (state) => [state],
     badState: () => [{ list: [() => 1] }, 1],
+    noState: () => [undefined, 1],
     badResult: () => [{ list: [] }, Symbol("x")],
     large: () => [{ list: ["x".repeat(2 ** 20)] }, 1],
   };
@@ -34,6 +35,15 @@ test("a handler that throws or returns rubbish fails its own call, and changes n
   assert.equal(errors.length, Object.keys(faults).length);
   assert.equal(errors[0].cause.message, "no money");
   await assert.rejects(call("throws"), /"handle" for "k" of the actor "counters" threw: no money/);
+});
+
+test("a handler that returns its list alone changes nothing", async (t) => {
+  const handle = (names, name) => (names.includes(name) ? names : [[...names, name], names]);
+  const { startWorker, startCaller } = await setUp(t, { initial: ["ann", "ben"], handle });
+  await startWorker("a");
+  const { call } = startCaller();
+  await assert.rejects(call("ann"), { code: "ACTOR_FAILED", outcome: "not-applied", message: /not the state alone/ });
+  assert.deepEqual(await call("cy"), ["ann", "ben"]);
 });
 
 test("a handler that hangs is given up, blocks no other key, and its successor has a higher token", async (t) => {
@@ -99,7 +109,7 @@ test("messages run one at a time, and a worker that closes finishes the present 
 });
 
 test("an idle actor is released, and leaves nothing in the cluster unless it has saved", async (t) => {
-  const handle = (sum, by) => (by === null ? [undefined, "deleted"] : COUNTER.handle(sum, by));
+  const handle = (sum, by) => (by === null ? [DELETE_STATE, "deleted"] : COUNTER.handle(sum, by));
   const { world, startWorker, startCaller, stored } = await setUp(t, { handle });
   await startWorker("a", { idleMs: 500 });
   const { call } = startCaller();

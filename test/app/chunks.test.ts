@@ -116,8 +116,8 @@ test("a bundle of an earlier release gets plain data", () => {
 });
 
 test("repeated timers, migrations and typed arrays work in a chunked room", () => {
-  const copies = chunkedCopies(appOf({ timer: (c) => c.setTimer(changeEach(c) < 75 ? 1 : null) }));
-  copies.call((c) => c.setTimer(1));
+  const copies = chunkedCopies(appOf({ timer: (c) => c.setTimer(changeEach(c) < 75 ? 0 : null) }));
+  copies.call((c) => c.setTimer(0));
   copies.apply(copies.calls.fire("any/a", copies.inRunner, LIMITS, false, (work) => work()));
   const double = (old) => ({ ...old, object: { ...old.object, k70: { n: 2 * old.object.k70.n } } });
   copies.calls = new RoomCalls(appOf({ migrations: { double } }), 100, () => 0);

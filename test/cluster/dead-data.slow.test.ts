@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, test, type TestContext } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
-import { fromReducer } from "@quorate/machine";
+import { DELETE_STATE, fromReducer } from "@quorate/machine";
 import { hostLimitsOf } from "../../sim/src/world/node-options.ts";
 import { startCluster } from "./virtual-cluster.ts";
 
@@ -22,7 +22,7 @@ beforeEach(() => void (restoreKnobs = lowerKnobs(KNOBS)));
 afterEach(() => restoreKnobs());
 
 const notes = keyed(
-  fromReducer({ name: "notes", version: 1, initial: "", apply: (_state, text) => [text ?? undefined, null] }),
+  fromReducer({ name: "notes", version: 1, initial: "", apply: (_state, text) => [text ?? DELETE_STATE, null] }),
 );
 
 const keyOf = (index: number): string => String(index).padStart(4, "0");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { keyed } from "@quorate/keyed";
-import { fromReducer } from "@quorate/machine";
+import { DELETE_STATE, fromReducer } from "@quorate/machine";
 import { sampleRows } from "../abridged.ts";
 import { startCluster, type VirtualCluster } from "./virtual-cluster.ts";
 
@@ -15,7 +15,7 @@ const notes = keyed(
     version: 1,
     dates: true,
     initial: "",
-    apply: (_state, text) => [text ?? (undefined as never), null],
+    apply: (_state, text) => [text ?? DELETE_STATE, null],
   }),
 );
 

@@ -17,6 +17,7 @@ import {
   type ComposeOptions,
   encodeBatch,
   encodeTimelineBatch,
+  DELETE_STATE,
   fromReducer,
   type MachineFault,
   refuse,
@@ -44,7 +45,7 @@ export const recorder = {
     if (command === "overflow") overflow();
     if (command === "boom") throw new Error("boom");
     if (command === "refuse") refuse("no");
-    if (command === "delete") return [undefined, ""];
+    if (command === "delete") return [DELETE_STATE, ""];
     if (command === "look") return [state, state.seen];
     if (command === "at") return [state, { ...at }];
     if (typeof command === "number") return [{ ...state, dueMs: at.logTimeMs + command }, state.seen];

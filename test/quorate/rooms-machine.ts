@@ -1,4 +1,4 @@
-import { fromReducer, keyed } from "quorate";
+import { DELETE_STATE, fromReducer, keyed } from "quorate";
 
 interface Room {
   readonly said: readonly string[];
@@ -11,6 +11,6 @@ export const rooms = keyed(
     version: 1,
     initial: { said: [] } as Room,
     apply: (room: Room, text: string): readonly [Room | undefined, number] =>
-      text === "close" ? [undefined, 0] : [{ said: [...room.said, text] }, room.said.length + 1],
+      text === "close" ? [DELETE_STATE, 0] : [{ said: [...room.said, text] }, room.said.length + 1],
   }),
 );

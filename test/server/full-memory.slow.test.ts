@@ -13,6 +13,7 @@ import {
   type QuorateError,
   type Quorate,
   freePorts,
+  DELETE_STATE,
   fromReducer,
   keyed,
   type NodeEvent,
@@ -30,7 +31,7 @@ const text = (name: string) =>
     name,
     version: 1,
     initial: "",
-    apply: (_old: string | undefined, next: string | null) => [next ?? undefined, true],
+    apply: (_old: string | undefined, next: string | null) => [next ?? DELETE_STATE, true],
   });
 
 const isAccepted = (call: Promise<unknown>) =>

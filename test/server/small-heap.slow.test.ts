@@ -17,11 +17,11 @@ after(() => rm(folder, { recursive: true, force: true }));
 const file = join(folder, "machines.mjs");
 await writeFile(
   file,
-  `import { fromReducer, keyed } from ${JSON.stringify(new URL("../dist/index.js", pathToFileURL(BIN)).href)};
+  `import { DELETE_STATE, fromReducer, keyed } from ${JSON.stringify(new URL("../dist/index.js", pathToFileURL(BIN)).href)};
   const items = (seed) => Array.from({ length: 400 }, (_, index) => ({ seed, text: JSON.stringify(String(index).padEnd(1000)) }));
   const list = (name) =>
     fromReducer({ name, version: 1, initial: [], apply: (all, seed) => [seed === null ? [] : [...all, items(seed)], true] });
-  export const rooms = keyed(fromReducer({ name: "rooms", version: 1, initial: "", apply: (_, text) => [text ?? undefined, true] }));
+  export const rooms = keyed(fromReducer({ name: "rooms", version: 1, initial: "", apply: (_, text) => [text ?? DELETE_STATE, true] }));
   export const plain = list("plain");
   export const busy = keyed(list("busy"));`,
 );

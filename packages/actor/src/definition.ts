@@ -7,6 +7,7 @@ import {
   type RequiresEncodable,
   SizeExceeded,
 } from "@quorate/base";
+import type { DELETE_STATE } from "@quorate/machine";
 import { ACTOR_KEY_LENGTH_MAX, NAME_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
 
 /** What the functions of an actor get besides their data. */
@@ -37,7 +38,7 @@ export interface ActorFunctions<State, Message, Result, Resource = undefined, Ne
   /** The state of each key that has no stored state. */
   readonly initial: State;
   /**
-   * Returns the next state and the result. An equal state saves nothing, and `undefined` deletes the stored state.
+   * Returns the next state and the result. An equal state saves nothing, and `DELETE_STATE` deletes the stored state.
    * If it throws, the call fails with `ACTOR_FAILED`, and the state stays as it was. It may run more than once for
    * one call, but only one run changes the state.
    */
@@ -46,9 +47,9 @@ export interface ActorFunctions<State, Message, Result, Resource = undefined, Ne
     message: Message,
     context: HandleContext<Resource>,
   ):
-    | readonly [State | undefined, Result]
+    | readonly [State | typeof DELETE_STATE, Result]
     | readonly [Next, Result]
-    | Promise<readonly [State | undefined, Result]>
+    | Promise<readonly [State | typeof DELETE_STATE, Result]>
     | Promise<readonly [Next, Result]>;
   /** Runs before the first message that a worker handles for a key, for instance to open a connection. */
   load?(state: State, context: ActorContext): Resource | Promise<Resource>;

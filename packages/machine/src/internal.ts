@@ -167,6 +167,7 @@ export { recordViewRestore } from "./contract/record-image.ts";
 export { notUnderstood, refusedRequest, wrongGroup } from "./contract/refusals.ts";
 export { isReplicaFailure } from "./contract/replica-failure.ts";
 export { machineVersionOf } from "./contract/versions.ts";
+export { explainSmallDate, isTooSmallForDate } from "./date/wrong-clock.ts";
 export { DATE_BASE_MS, inLogTime, isDate } from "./date/due-dates.ts";
 export { type CommandCodec, createCommandCodec } from "./reducer/command-codec.ts";
 export { createCommandCheck, createQueryCheck } from "./reducer/message-checks.ts";

@@ -40,7 +40,14 @@ import {
   type RequestArguments,
 } from "./machine-client.ts";
 import { type Listing, listRooms } from "./room-pages.ts";
-import { addNamedMethods } from "./named-methods.ts";
+import {
+  CALL_MARKS,
+  findMisplacedOptions,
+  READ_MARKS,
+  refuseMisplacedOptions,
+  refuseOptionsInTransaction,
+} from "./misplaced-options.ts";
+import { addNamedMethods, takesNoQuery } from "./named-methods.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 import { misuse } from "./transactions/arguments.ts";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
@@ -195,9 +202,14 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
           plan: (command) => planCall(definition, key, command),
           view: (scope) => viewRoom(definition, key, reader, scope),
         },
-        call: (command, ...rest) => (forCalls ??= typedClient(caller)).call([key, command], ...rest),
+        call(command, ...rest) {
+          const error = findMisplacedOptions("call(", command, rest[0], CALL_MARKS);
+          if (error !== null) return Promise.reject(error);
+          return (forCalls ??= typedClient(caller)).call([key, command], ...rest);
+        },
         async read(...request: [query?: Query, options?: ReadOptions]) {
           argument.refuseSurplus("read", READ_PARAMETERS, request);
+          refuseMisplacedOptions("read(", request[0], request[1], READ_MARKS, takesNoQuery(definition));
           const [query = null, options = {}] = request;
           const reply = await (forReads ??= typedClient(reader())).read(
             { kind: "ask", key, query: query as Query },
@@ -275,6 +287,7 @@ function viewRoom<State, Command, Result, Query, Answer>(
     call(command, options?: unknown) {
       if (options !== undefined)
         throw misuse("transact: call takes no options. Read first, or let the reducer refuse.");
+      refuseOptionsInTransaction("call", command);
       scope.write(planCall(definition, key, command));
     },
   };

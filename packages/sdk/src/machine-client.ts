@@ -15,7 +15,8 @@ import {
   type Shape,
   withSortedFields,
 } from "@quorate/machine";
-import { addNamedMethods } from "./named-methods.ts";
+import { CALL_MARKS, READ_MARKS, refuseMisplacedOptions, WAIT_MARKS } from "./misplaced-options.ts";
+import { addNamedMethods, takesNoQuery } from "./named-methods.ts";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
 import { encodeWithKey, explainOldLog } from "./idempotent-call.ts";
 
@@ -100,6 +101,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
   const client: MachineClient<S> & WatchesQueries = {
     async call(command: S["command"], options?: MachineCallOptions) {
       argument.refuseSurplus("call", CALL_PARAMETERS, arguments);
+      refuseMisplacedOptions("call(", command, options, CALL_MARKS);
       const bytes = prepare(name, "command", () => codecs.command.encode(command));
       const address = prepare(name, "command", () => machineAddress(definition, command));
       const reply = await (options?.idempotencyKey === undefined
@@ -107,17 +109,19 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
         : callWithKey(command, address, bytes, options));
       return codecs.result.decode(reply.bytes);
     },
-    async read(query: S["query"] = null, options: ReadOptions = {}) {
+    async read(query: S["query"] = null, options?: ReadOptions) {
       argument.refuseSurplus("read", READ_PARAMETERS, arguments);
+      refuseMisplacedOptions("read(", query, options, READ_MARKS, takesNoQuery(definition));
       const reply = await caller.read(
         name,
         prepare(name, "query", () => codecs.query.encode(query)),
-        options,
+        options === undefined ? {} : options,
       );
       return codecs.answer.decode(reply.bytes);
     },
     async *watch(request = null, options = {}) {
       argument.refuseSurplus("watch", ["request", "options"], arguments);
+      refuseMisplacedOptions("watch(", request, arguments[1], WAIT_MARKS, hasImmutableStates(definition));
       const requestAfter = typeof request === "function" ? (request as WatchRequest<S>) : (): unknown => request;
       const encodeRequest = (afterRevision: number): Uint8Array =>
         prepare(name, "watch", () => codecs.watch.encode(requestAfter(afterRevision)));

@@ -7,6 +7,7 @@ import {
   type Replying,
   type ReplyTo,
 } from "@quorate/machine";
+import { refuseMisplacedOptions, WAIT_MARKS } from "./misplaced-options.ts";
 
 /** The method behind `watchQuery`. */
 export const WATCH_QUERY: unique symbol = Symbol.for("quorate.watchQuery");
@@ -67,6 +68,7 @@ export function watchQuery<Query, Answer, const Sent extends Uninferred<Query>>(
 ): AsyncIterable<Sent extends Replying<Query> ? ReplyTo<Query, Sent, Answer> : Answer>;
 export function watchQuery(target: unknown, query?: unknown, options?: CallOptions): AsyncIterable<unknown> {
   argument.checkArguments("watchQuery", ARGUMENTS, arguments);
+  if (typeof target !== "function") refuseMisplacedOptions("watchQuery(target, ", query, options, WAIT_MARKS);
   return (target as WatchesQueries)[WATCH_QUERY]!(typeof target === "function" ? query : (query ?? null), options);
 }
 

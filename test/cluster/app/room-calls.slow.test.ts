@@ -41,6 +41,21 @@ test("a key can be made for each position", () => {
     assert.equal(positionOf(keyAtPosition("é/", position)), position);
 });
 
+test("options in the place of an argument, and a delay in the place of a date, fail the call", async (t) => {
+  const methods = { next: (c) => ++c.state.last, echo: (_c, input) => input, ring: (c, ms) => c.setTimer(ms) };
+  const tickets = room({ name: "tickets", state: { last: 0 }, methods, timer: (c) => void c.state.last++ });
+  const { q } = await startApp(t, { tickets }, ALONE);
+  const [shop, key] = [q.room(tickets).at("shop"), { idempotencyKey: "1" }];
+  await assert.rejects(shop.next(key), { code: "BAD_OPTION", message: /Write at\(id, { idempotencyKey }\).next\(\)/ });
+  await assert.rejects(
+    q.transact(async (tx) => tx.room(tickets).at("shop").next(key)),
+    { code: "BAD_OPTION", message: /Write q.transact/ },
+  );
+  await assert.rejects(shop.ring(5_000), { code: "MACHINE_FAULT", message: /Write c.dateMs \+ delayMs/ });
+  assert.deepEqual(await q.room(tickets).at("shop", { idempotencyKey: undefined }).echo(key), key);
+  assert.equal(await shop.next(), 1);
+});
+
 test("an idempotency key stands for one successful call of one method of one room", async (t) => {
   const { q, cluster } = await startApp(t, { accounts }, { groups: 1 });
   const at = (id, idempotencyKey) => q.room(accounts).at(id, { idempotencyKey });

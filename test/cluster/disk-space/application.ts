@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { hasClass, PersistentMap, type QuorateError } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
-import { fromReducer } from "@quorate/machine";
+import { DELETE_STATE, fromReducer } from "@quorate/machine";
 import { jobQueue } from "../../../packages/sdk/src/recipes/job-queue.ts";
 import type { VirtualClient, VirtualCluster, VirtualNode } from "../virtual-cluster.ts";
 import { capacityOf, majorityBytesOf } from "./disks.ts";
@@ -17,7 +17,7 @@ const OVERHEAD_BYTES = 200;
 const TIMEOUT_MS = 10_000;
 
 const notes = keyed(
-  fromReducer({ name: "notes", version: 1, initial: "", apply: (_state, text) => [text ?? undefined, null] }),
+  fromReducer({ name: "notes", version: 1, initial: "", apply: (_state, text) => [text ?? DELETE_STATE, null] }),
 );
 
 /** Its state is twice as large as its commands. */

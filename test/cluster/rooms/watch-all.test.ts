@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { keyed } from "@quorate/keyed";
-import { fromReducer } from "@quorate/machine";
+import { DELETE_STATE, fromReducer } from "@quorate/machine";
 import type { RoomsWatch } from "@quorate/sdk/client-exports";
 import { startRanges } from "../ranges/range-cluster.ts";
 
@@ -11,7 +11,7 @@ const cells = keyed(
     name: "cells",
     version: 1,
     initial: 0,
-    apply: (_old, value) => [value === "huge" ? "x".repeat(5 << 20) : (value ?? undefined), null],
+    apply: (_old, value) => [value === "huge" ? "x".repeat(5 << 20) : (value ?? DELETE_STATE), null],
   }),
 );
 

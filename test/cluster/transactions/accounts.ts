@@ -8,7 +8,7 @@ import {
   rangesCommands,
   rangesQueries,
 } from "@quorate/keyed";
-import { fromReducer, refuse } from "@quorate/machine";
+import { DELETE_STATE, fromReducer, refuse } from "@quorate/machine";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
 import type { TestContext } from "node:test";
 import { type ClusterOptions, startCluster } from "../virtual-cluster.ts";
@@ -32,7 +32,7 @@ export const blobs = keyed(
 
 /** A room that exists only while it has the token. */
 export const holders = keyed(
-  fromReducer({ name: "holders", version: 1, initial: false, apply: (_had, has: boolean) => [has || undefined, null] }),
+  fromReducer({ name: "holders", version: 1, initial: false, apply: (_had, has: boolean) => [has || DELETE_STATE, null] }),
 );
 
 export const MACHINES = [accounts, blobs, holders];

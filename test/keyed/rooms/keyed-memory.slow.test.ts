@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
-import { compose, fromReducer } from "@quorate/machine";
+import { compose, DELETE_STATE, fromReducer } from "@quorate/machine";
 import { seededRandom } from "../../seeded-random.ts";
 import { imageBytes, LogOfMachines, restored } from "../../machine/log-of-machines.ts";
 
@@ -15,7 +15,7 @@ const shelf = fromReducer({
   version: 1,
   initial: EMPTY,
   apply(state: Shelf, [kind, text]: Command, { logTimeMs }): readonly [Shelf | undefined, number | string] {
-    if (kind === "remove") return [undefined, state.items.length];
+    if (kind === "remove") return [DELETE_STATE, state.items.length];
     if (kind === "look") return [state, state.items.join().length];
     if (kind === "ring") return [{ ...state, dueMs: logTimeMs + 50 }, 0];
     const items = kind === "set" ? [text] : [...state.items, text];

@@ -27,7 +27,7 @@ const room = fromReducer({
   version: 1,
   initial: { users: {}, said: [], closesMs: Infinity } as Room,
   apply(state: Room, command: RoomCommand, { session, logTimeMs }): readonly [Room | undefined, number] {
-    if (command.kind === "close") return [undefined, 0];
+    if (command.kind === "close") return [DELETE_STATE, 0];
     if (command.kind === "join") {
       return [{ ...state, users: { ...state.users, [command.user]: session } }, Object.keys(state.users).length + 1];
     }

@@ -141,9 +141,9 @@ for (const [kind, setup] of KINDS) {
   });
 }
 
-test("only a room may be deleted by the pair of undefined and a result", () => {
+test("under log version 11, only a room may be deleted by the pair of undefined and a result", () => {
   const apply = (_state, returned) => returned;
-  const [plain, room] = KINDS.map(([, setup]) => new OneReducer(reducerOf({ apply }), setup));
+  const [plain, room] = KINDS.map(([, setup]) => new OneReducer(reducerOf({ apply }), { ...setup, logVersion: 11 }));
   for (const one of [plain!, room!]) one.call([5, null]);
   assert.match(plain!.call([undefined, "gone"]) as string, /returned no state.*DELETE_STATE/);
   assert.match(room!.call([]) as string, /returned no state/);

@@ -45,10 +45,10 @@ test("the functions of a reducer or an actor may return the literals of their st
 test("a room may be deleted without `undefined` in the type of its state, but not by an upgrade", () => {
   const { reducer } = fromReducer({
     ...base,
-    apply: (order, isLast: boolean) => (isLast ? [undefined, order.stars] : [{ ...order, status: "paid" }, 0]),
+    apply: (order, isLast: boolean) => (isLast ? [DELETE_STATE, order.stars] : [{ ...order, status: "paid" }, 0]),
     timer: { dueMs: ({ stars }) => stars, fire: () => DELETE_STATE },
   });
-  assert.deepEqual(reducer.apply(initial, true, at), [undefined, 1]);
+  assert.deepEqual(reducer.apply(initial, true, at), [DELETE_STATE, 1]);
   // @ts-expect-error A forgotten `return` would delete every room.
   fromReducer({ ...base, apply: (order, _command: null) => [order, null], upgrade: (_order) => undefined });
 });

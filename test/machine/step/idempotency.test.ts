@@ -2,7 +2,15 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { decodeCbor, encodeCbor, encodeTuple } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
-import { checksumOf, fromReducer, idempotentAddress, raiseRevision, refuse, splitImage } from "@quorate/machine";
+import {
+  checksumOf,
+  DELETE_STATE,
+  fromReducer,
+  idempotentAddress,
+  raiseRevision,
+  refuse,
+  splitImage,
+} from "@quorate/machine";
 import { POSITIONS } from "@quorate/ranges";
 import { refuseForNow } from "../../../packages/machine/src/contract/refuse.ts";
 import { Group, reserveSlice, sliceOf } from "../keyed-group.ts";
@@ -26,7 +34,7 @@ function defineBank(version: number) {
     },
     apply(balance, command) {
       if (typeof command === "object") return [balance, "x".repeat(command.resultBytes)];
-      if (command === "delete") return [undefined, "deleted"];
+      if (command === "delete") return [DELETE_STATE, "deleted"];
       if (balance === 0 && command === "boom") throw new Error("boom");
       if (balance === 0 && command === "wait") refuseForNow("later");
       if (typeof command === "string") return [balance, command];

@@ -1,7 +1,7 @@
 /** The oracle: every value that each row has had. The writes of a row take turns, so their order is known. */
 import assert from "node:assert/strict";
 import { keyed } from "@quorate/keyed";
-import { fromReducer } from "@quorate/machine";
+import { DELETE_STATE, fromReducer } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 
 export const KEYSPACE = "orders";
@@ -16,7 +16,7 @@ export const idOf = (value: Value): string => value?.split(" ")[1] ?? "";
 
 /** A call returns only the id of the old value, so that files have a value only in its row. */
 export const cells = keyed(
-  fromReducer({ name: "cells", version: 1, initial: "", apply: (state, next) => [next ?? undefined, idOf(state)] }),
+  fromReducer({ name: "cells", version: 1, initial: "", apply: (state, next) => [next ?? DELETE_STATE, idOf(state)] }),
 );
 
 interface Store {

@@ -1,6 +1,6 @@
 /** The keyed machines in the transactions. Their reducers are their own models. */
 import { keyed } from "@quorate/keyed";
-import { fromReducer, refuse } from "@quorate/machine";
+import { DELETE_STATE, fromReducer, refuse } from "@quorate/machine";
 
 export const REDUCERS = {
   accounts: {
@@ -9,7 +9,7 @@ export const REDUCERS = {
     apply(balance: number, by: number | "throw") {
       if (by === "throw") throw new Error("broken");
       if (balance + by < 0) refuse("not enough money");
-      return [balance + by || undefined, balance + by];
+      return [balance + by || DELETE_STATE, balance + by];
     },
   },
   /** Shows the order of its commands. */

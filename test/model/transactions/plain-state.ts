@@ -1,5 +1,6 @@
 /** Rooms, keyspaces and stored results as maps, and transactions that run on them one at a time. */
 import { isDeepStrictEqual } from "node:util";
+import { DELETE_STATE } from "@quorate/machine";
 import { findRefusal } from "../../../packages/machine/src/contract/refuse.ts";
 import { isIn, type Keys, PlainStep, select, unlessRefused } from "../kv/plain-store.ts";
 import { KEYS, SPACES } from "./commands.ts";
@@ -66,7 +67,7 @@ export class Draft {
     }
     try {
       const [next, result] = reducerOf(target).apply(this.read([target, "read"]), parameters[0]);
-      this.#rooms[target] = next;
+      this.#rooms[target] = next === DELETE_STATE ? undefined : next;
       return { result };
     } catch (error) {
       const reason = findRefusal(error);

@@ -1,5 +1,5 @@
 import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
-import { type At, fromReducer, refuse } from "@quorate/machine";
+import { type At, DELETE_STATE, fromReducer, refuse } from "@quorate/machine";
 import { type Acquire, checkCommand, type Command, type Result } from "./command.ts";
 import { addResult, dropOldResults, NO_RESULTS, RESULT_LIFETIME_MS, type Results } from "./results.ts";
 
@@ -42,7 +42,7 @@ export function actorsMachine(): KeyedMachineDefinition<StoredActor | undefined,
   );
 }
 
-function apply(stored: StoredActor, command: Command, at: At): readonly [StoredActor | undefined, Result] {
+function apply(stored: StoredActor, command: Command, at: At): readonly [StoredActor | typeof DELETE_STATE, Result] {
   if (at.session === 0) refuse("Actors cannot be part of a transaction.");
   if (command.kind === "acquire") return acquire(stored, command, at);
   if (stored.owner === null || stored.owner.token !== command.token) return [stored, FENCED];
@@ -76,7 +76,7 @@ function dueMsOf({ owner, results }: StoredActor): number {
 }
 
 /** An actor that has ever saved stays, because its `forgottenTo` bars late copies of calls. */
-function withoutOwner({ state, results }: StoredActor, at: At): StoredActor | undefined {
+function withoutOwner({ state, results }: StoredActor, at: At): StoredActor | typeof DELETE_STATE {
   const wasSaved = state !== null || results.kept.length > 0 || results.forgottenTo > 0;
-  return wasSaved ? { owner: null, state, results: dropOldResults(results, at.logTimeMs) } : undefined;
+  return wasSaved ? { owner: null, state, results: dropOldResults(results, at.logTimeMs) } : DELETE_STATE;
 }

@@ -1,6 +1,6 @@
 import { decodeCbor, QuorateError, reasonOf, sameBytes, splitRefusal } from "@quorate/base";
 import { limitWait } from "@quorate/client";
-import { refusalTextOf, refusedError } from "@quorate/machine";
+import { DELETE_STATE, refusalTextOf, refusedError } from "@quorate/machine";
 import { type ActorContext, type AnyActor, encodeValue, nameActor } from "../definition.ts";
 import { findResult } from "../machine/results.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
@@ -9,6 +9,9 @@ import type { Ownership } from "./ownership.ts";
 
 /** A stamp that is further ahead would soon raise `forgottenTo` above the stamps of all other callers. */
 const STAMP_AHEAD_MS_MAX = 60_000;
+const NO_PAIR = "must return an array of the next state and the result, and not the state alone. Write [state, result]";
+const NO_STATE =
+  'returned no state. Return the next state, or the old one to keep it. To delete it, return DELETE_STATE from "quorate"';
 
 /** Runs the user's functions for one actor, during one `Ownership`. One method runs at a time. */
 export class Activation {
@@ -70,15 +73,20 @@ export class Activation {
       const { resource } = (this.#loaded ??= await this.#load(before));
       const callId = `${call.caller}-${call.number}`;
       // Each run gets a copy of the state, so that a failed one leaves nothing behind.
+      const given = decodeCbor(before);
       const returned: unknown = await this.#runLeased("handle", (context) =>
-        functions.handle(decodeCbor(before), decoded, { ...context, callId, resource }),
+        functions.handle(given, decoded, { ...context, callId, resource }),
       );
       const subject = nameActor(name, this.#key);
       try {
-        if (!Array.isArray(returned) || returned.length !== 2)
-          throw this.#failure("handle", "must return an array of the next state and the result");
+        if (!Array.isArray(returned) || returned.length !== 2 || returned === given)
+          throw this.#failure("handle", NO_PAIR);
         const [next, result] = returned as unknown[];
-        const after = next === undefined ? null : encodeValue(next, `The next state of ${subject}`, "ACTOR_FAILED");
+        if (next === undefined && given !== undefined) throw this.#failure("handle", NO_STATE);
+        const after =
+          next === DELETE_STATE || next === undefined
+            ? null
+            : encodeValue(next, `The next state of ${subject}`, "ACTOR_FAILED");
         const state = after !== null && sameBytes(after, before) ? ownership.state : after;
         return [state, encodeValue(result, `The result of ${subject}`, "ACTOR_FAILED")];
       } catch (error) {

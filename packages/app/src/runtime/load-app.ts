@@ -1,6 +1,6 @@
 /** Runs the methods, queries and timers of an application. This code is a part of each bundle (deploy rule 2). */
 import { argument, findJobChange, idempotencyKeyIn, QuorateError, type Signature, validate } from "@quorate/base";
-import { copyRefusalData, refuse } from "@quorate/machine";
+import { copyRefusalData, explainSmallDate, isTooSmallForDate, refuse } from "@quorate/machine";
 import type { QueueAddOptions, QueueDefinition } from "../definitions/queue.ts";
 import { addCalls, keyOfRoom, splitRoomKey } from "../definitions/room.ts";
 import type { AnyRoom, RoomContext, RoomFunction } from "../definitions/room-types.ts";
@@ -152,6 +152,8 @@ class App implements AppCode {
         if (timer === undefined && dateMs !== null) throw new TypeError(`c.setTimer: room "${name}" has no "timer"`);
         if (dateMs !== null && !Number.isFinite(dateMs))
           throw new TypeError(`c.setTimer needs milliseconds since 1970, or null, and got ${String(dateMs)}`);
+        if (dateMs !== null && isTooSmallForDate(dateMs, () => host.dateMs))
+          throw new TypeError(`c.setTimer got ${explainSmallDate(dateMs, "c.dateMs")}`);
         changes.timerMs = dateMs;
       },
       delete() {
@@ -189,6 +191,9 @@ class App implements AppCode {
     const checked = validate(queue.job, data, fail);
     const change = findJobChange(checked);
     if (change !== "") fail(change);
+    const { dueDateMs = 0 } = options ?? {};
+    if (isTooSmallForDate(dueDateMs, () => host.dateMs))
+      fail(`dueDateMs is ${explainSmallDate(dueDateMs, "Date.now()")}`);
     host.addJob(queue.name, checked, options);
   }
 }

@@ -87,12 +87,16 @@ const LOG_RULES = {
   guardsReducers: { since: 11 },
   /** Every change of a reducer's state throws, also in a large state and outside of strict mode. */
   showsStatesByViews: { since: 11 },
-  /** A function of a reducer that returns no state fails. Only `apply` of a room may delete by `[undefined, result]`. */
+  /** A function of a reducer that returns no state fails. Without `requiresPairs`, `apply` of a room may delete by `[undefined, result]`. */
   refusesMissingStates: { since: 11 },
   /** A replica does not replay steps of the application's machines that another major version of Node.js has run (rule 29). */
   replaysUnderSameNodeJs: { since: 11 },
   /** A machine of the application has a tally, decides about no revision, and can be stopped alone (stop rules 1 to 9). */
   stopsMachines: { since: 12 },
+  /** A command returns a new list of exactly two items, and only `DELETE_STATE` deletes a room. */
+  requiresPairs: { since: 12 },
+  /** A step fails if it sets a timer or a job to a time of the other clock. */
+  refusesWrongClocks: { since: 12 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

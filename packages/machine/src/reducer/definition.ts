@@ -93,8 +93,8 @@ export type ReducerDefinition<
   Next = State,
 > = ReducerFunctions<State, Command, Result, Query, Answer, Timer, Next> & ReducerVersions<Command>;
 
-/** What the functions of `fromReducer` may return as the next state. `DELETE_STATE` deletes a room, and so does `undefined` from `apply`. */
-export type NextState<State> = State | typeof DELETE_STATE | undefined | LiteralHint<State>;
+/** What the functions of `fromReducer` may return as the next state. `DELETE_STATE` deletes a room. */
+export type NextState<State> = State | typeof DELETE_STATE | LiteralHint<State>;
 
 /** A definition with either kind of timer. */
 export type AnyReducerDefinition<State, Command, Result, Query, Answer> = ReducerDefinition<
@@ -211,7 +211,7 @@ export interface ReducerTimer<State, Next = State> {
   /**
    * Returns the log time in milliseconds at which `fire` is called next; Infinity for never. Called
    * again after each change of the state, but not if the new state is undefined: then the timer is
-   * off.
+   * off. A step that makes it return a date, such as `Date.now() + 300`, fails.
    *
    * @param at - contains the version in force. `dueMs` must behave as that version does. If an older
    * version had no timer, return Infinity for it.
@@ -219,7 +219,7 @@ export interface ReducerTimer<State, Next = State> {
   dueMs(state: State, at: Pick<At, "version">): number;
   /**
    * Like `dueMs`, but returns a date, in milliseconds since 1970. If a timer has both functions, one of
-   * them must return Infinity for each state.
+   * them must return Infinity for each state. A step that makes it return a log time fails. 0 means at once.
    */
   dueDateMs?(state: State, at: Pick<At, "version">): number;
   /**

@@ -36,6 +36,13 @@ export function namesOf(definition: Pick<MachineDefinition<Shape>, "name">): Rec
   return { commands: Object.keys(commands), queries: Object.keys(queries) };
 }
 
+/** Returns the name of the function that gets `command`, for messages. */
+export function nameHandler(reducer: object, command: unknown): string {
+  const { commands = {} } = reducer as GivenReducer;
+  const name: unknown = Array.isArray(command) && command.length <= 2 ? command[0] : undefined;
+  return typeof name === "string" && Object.hasOwn(commands, name) ? name : "apply";
+}
+
 /** Returns a reducer that has only `apply` and `query`. It inherits the other members from `given`. */
 export function joinHandlers(given: GivenReducer): AnyReducer {
   if (given.commands === undefined && given.queries === undefined) return given as AnyReducer;
@@ -52,7 +59,9 @@ function joinCommands(given: GivenReducer): Pick<GivenReducer, "apply" | "checkC
       const [name, argument] = command as Pair;
       const returned = requireSynchronous(name, handler(state, argument, at, room));
       if (!Array.isArray(returned) || returned.length !== 2)
-        throw mistakeOfReducer(`The command "${name}" must return an array of the next state and the result.`);
+        throw mistakeOfReducer(
+          `The command "${name}" must return an array of the next state and the result. Write [state, result], or [state, null] if there is no result.`,
+        );
       if (returned[0] === undefined && state !== undefined) throw missingState(name);
       return returned;
     },

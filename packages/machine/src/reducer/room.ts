@@ -9,6 +9,7 @@ import {
   encodeWithMaps,
   findJobChange,
   findJsonLoss,
+  mistakeOfReducer,
   reasonOf,
   STORED_WORDS,
   tupleCodec,
@@ -19,6 +20,7 @@ import { channelOf, LOG, QUEUE } from "../contract/routes.ts";
 import { notReady } from "../contract/refuse.ts";
 import type { MachineContext } from "../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../contract/versions.ts";
+import { explainSmallDate, isTooSmallForDate } from "../date/wrong-clock.ts";
 import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
 import { findJsonChange } from "./old-logs/strict-jobs.ts";
 
@@ -152,6 +154,9 @@ export class CallRoom implements Room {
     const { dueDateMs = null, ...others } = options;
     if (Object.keys(others).length > 0 || (dueDateMs !== null && !(Number.isSafeInteger(dueDateMs) && dueDateMs >= 0)))
       throw new TypeError("room.addJob: the only option is dueDateMs, a whole number of milliseconds since 1970.");
+    const { refusesWrongClocks } = rulesOf(this.#log.logVersion);
+    if (refusesWrongClocks && dueDateMs !== null && isTooSmallForDate(dueDateMs, () => this.#log.date?.nowMs))
+      throw mistakeOfReducer(`room.addJob: dueDateMs is ${explainSmallDate(dueDateMs, "Date.now()")}`);
     this.#add("addJob", QUEUE, queue, jobCodec.encode([json, dueDateMs]));
   };
 

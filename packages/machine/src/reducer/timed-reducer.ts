@@ -12,6 +12,7 @@ import {
 import type { Effect, LogServices } from "../contract/extensions.ts";
 import { rulesOf } from "../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, isDate } from "../date/due-dates.ts";
+import { explainSmallDate, holdsTime, isInDateRange, isTooSmallForDate } from "../date/wrong-clock.ts";
 import { BACKLOG_FULL } from "../contract/routes.ts";
 import { findUnreadiness, refuseForNow } from "../contract/refuse.ts";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
@@ -22,6 +23,7 @@ import { type Guard, SEALED_STATES, sealedForm } from "../state/state-rules.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { AnyReducerDefinition, RoomFunctions } from "./definition.ts";
 import { DELETE_STATE, missingState } from "./delete-state.ts";
+import { nameHandler } from "./named-handlers.ts";
 import { CallRoom } from "./room.ts";
 import { withOldArguments } from "./old-logs/room-passing.ts";
 
@@ -56,7 +58,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   #oldFunctions: RoomFunctions<State, Command, Result, Query, Answer> | null = null;
   /** `#stepGuard` in a log without `showsStatesByViews`. */
   readonly #oldGuard: Guard;
-  /** Whether `apply` may delete by `[undefined, result]`. */
+  /** Whether `apply` may delete by `[undefined, result]`, in a log without `requiresPairs`. */
   protected readonly isRoom: boolean = false;
 
   constructor(
@@ -139,18 +141,33 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
     );
     try {
       loan.check("apply", returned);
-      if (rules === SEALED_STATES && !Array.isArray(returned))
+      const { requiresPairs } = rulesOf(this.log.logVersion);
+      if (requiresPairs) this.#requirePair(returned, loan.state, command);
+      else if (rules === SEALED_STATES && !Array.isArray(returned))
         throw mistakeOfReducer(`"apply" must return an array of the next state and the result.`);
       const [given, result] = returned;
-      const deletesRoom = given === undefined && this.isRoom && returned.length > 1;
+      const deletesRoom = given === undefined && this.isRoom && !requiresPairs && returned.length > 1;
       const next = deletesRoom ? given : this.#readNext("apply", state, given);
-      const timed = this.#withEffects(this.timed(loan.keep(next), at.version));
+      const timed = this.#withEffects(this.#timedAfter(state, loan.keep(next), at.version));
       if (timed.effects !== undefined && this.log.outbox!.isFull(timed.effects, false)) refuseForNow(BACKLOG_FULL);
       return [timed, result];
     } catch (error) {
       ignoreRejectionsIn(returned);
       throw error;
     }
+  }
+
+  /** A reducer in the style of Redux returns the state alone. If that is a list, its first item would become the state. */
+  #requirePair(returned: unknown, lent: State, command: Command): void {
+    const isList = Array.isArray(returned);
+    const isState = returned === lent || returned === this.#definition.initial;
+    if (isList && returned.length === 2 && !isState) return;
+    let what = "";
+    if (isList)
+      what = isState ? ", and returned the state alone" : `, and returned a list of length ${returned.length}`;
+    throw mistakeOfReducer(
+      `"${nameHandler(this.#definition, command)}" must return an array of the next state and the result${what}. Write [state, result], or [state, null] if there is no result.`,
+    );
   }
 
   /**
@@ -272,10 +289,48 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
     const loan = this.rules.lend(state, this.#stepGuard);
     const next = this.#call(name, () => call(loan.state));
     try {
-      return this.timed(loan.keep(this.#readNext(name, state, loan.check(name, next))), version);
+      return this.#timedAfter(state, loan.keep(this.#readNext(name, state, loan.check(name, next))), version);
     } catch (error) {
       ignoreRejectionsIn(next);
       throw error;
+    }
+  }
+
+  /**
+   * Like `timed`, for the state that a step has made of `before`.
+   *
+   * @throws TypeError if the step has set the timer to a time of the other clock. A time that `before` already has is
+   * accepted: it may be from an older log version, an `upgrade` or an import, and the room must still take commands.
+   */
+  #timedAfter(before: State, next: State, version: number): TimedState<State> {
+    const timed = this.timed(next, version);
+    const { dueMs } = timed;
+    if (dueMs === Infinity || !rulesOf(this.log.logVersion).refusesWrongClocks) return timed;
+    const { name } = this.#definition;
+    if (isInDateRange(dueMs)) {
+      const beforeMs = this.#findDueMs(before, version);
+      // The earliest of several deadlines hides the others.
+      if (isInDateRange(beforeMs) || (beforeMs < dueMs && holdsTime(before, dueMs))) return timed;
+      throw mistakeOfReducer(
+        `dueMs of "${name}" returned ${dueMs}, which is a date and not a log time, so the timer would never fire. Write at.logTimeMs + delayMs, or rename dueMs to dueDateMs. For never, return Infinity.`,
+      );
+    }
+    if (!isTooSmallForDate(dueMs - DATE_BASE_MS, this.#readDateMs) || dueMs === this.#findDueMs(before, version))
+      return timed;
+    throw mistakeOfReducer(
+      `dueDateMs of "${name}" returned ${explainSmallDate(dueMs - DATE_BASE_MS, "room.dateMs")} For a log time, rename dueDateMs to dueMs.`,
+    );
+  }
+
+  readonly #readDateMs = (): number | null | undefined => this.log.date?.nowMs;
+
+  /** Returns Infinity if the timer throws for `state`, as it may for the initial state of a room. */
+  #findDueMs(state: State, version: number): number {
+    try {
+      return this.timed(state, version).dueMs;
+    } catch (error) {
+      if (isReplicaFailure(error, this.log.logVersion)) throw error;
+      return Infinity;
     }
   }
 

@@ -12,6 +12,7 @@ import {
 import { argument, onAbort, refuseIdempotencyKey } from "@quorate/base";
 import { type CallOptions, callOptionsOf, clusterOf, defaultTimeoutOf } from "@quorate/machine";
 import { type KvConnection, partsOf } from "../connection-parts.ts";
+import { CALL_MARKS, refuseMisplacedOptions } from "../misplaced-options.ts";
 import { followService } from "../recipes/service-keys.ts";
 import { sendByFetch } from "./http.ts";
 
@@ -79,6 +80,7 @@ export function actorClient<State, Message, Result, Resource>(
         async call(message, callOptions = {}) {
           refuseIdempotencyKey("call", callOptions);
           argument.checkArguments("call", CALL_ARGUMENTS, arguments);
+          refuseMisplacedOptions("call(", message, arguments[1], CALL_MARKS);
           const { timeoutMs = defaultTimeoutOf(quorate.client, CALL_TIMEOUT_MS) } = callOptions;
           const limits = { ...callOptionsOf(callOptions), timeoutMs };
           return (await caller.call(definition as AnyActor, key, message, send, limits)) as Result;

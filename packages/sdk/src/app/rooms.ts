@@ -22,6 +22,14 @@ import {
   refusedError,
 } from "@quorate/machine";
 import { anyRoomsClient, type KeyedClient, type KeysOptions, type RoomInTransaction } from "../keyed-client.ts";
+import {
+  CALL_MARKS,
+  findOptionsIn,
+  misplacedOptions,
+  READ_MARKS,
+  refuseOptionsInTransaction,
+  takesOnlyState,
+} from "../misplaced-options.ts";
 import type { RoomEvent, RoomsWatch, WatchAllOptions } from "../rooms-watch.ts";
 import { storedKeyOf, USABLE_KEY } from "./idempotency-key.ts";
 import { explainRoomError, inUsersWords, withRoomErrors } from "./room-errors.ts";
@@ -150,9 +158,15 @@ function roomHandle(
       return withRoomErrors(client.watch(callOptions), client.key);
     },
   };
-  addCalls(handle, room.queries, (name, input) => ask([name, input]));
+  addCalls(
+    handle,
+    room.queries,
+    (name, input) => refuseOptions(room, "queries", name, input, options) ?? ask([name, input]),
+  );
   const send = (call: AppCall): Promise<unknown> => client.call(call, callOptions);
   return addCalls(handle, room.methods, (name, input) => {
+    const refusal = refuseOptions(room, "methods", name, input, options);
+    if (refusal !== null) return refusal;
     if (idempotencyKey === undefined) return send([name, input, 0]).catch(explain);
     // Only methods fail, because a read needs no key.
     if (idempotencyKey === null) return Promise.reject(unusableKeyError(client.key, name));
@@ -160,6 +174,22 @@ function roomHandle(
       explain(explainOldGroup(error, client.key)),
     );
   });
+}
+
+/** Returns a rejection if `input` has only options, unless `at` has got each of them too. */
+function refuseOptions(
+  room: AnyRoom,
+  kind: "methods" | "queries",
+  name: string,
+  input: unknown,
+  options: RoomOptions = {},
+): Promise<never> | null {
+  if (typeof input !== "object") return null;
+  const takesNoArgument = takesOnlyState(room[kind][name]) && room.input[name] === undefined;
+  const given = findOptionsIn(input, kind === "methods" ? CALL_MARKS : READ_MARKS, takesNoArgument);
+  if (given === "" || Object.keys(input!).every((option) => option in options)) return null;
+  const advice = `Write at(id, ${given}).${name}(). If that object is the argument, also give these options to at, where they may be undefined`;
+  return Promise.reject(misplacedOptions(`${name}(${given})`, advice));
 }
 
 function unusableKeyError(room: string, method: string): QuorateError {
@@ -198,6 +228,7 @@ export function deferredRoom(
   };
   const handle = addCalls({ read }, room.queries, (name, input) => ask([name, input]));
   return addCalls(handle, room.methods, (name, input) => {
+    refuseOptionsInTransaction(name, input);
     try {
       view.call([name, input, 0]);
     } catch (error) {

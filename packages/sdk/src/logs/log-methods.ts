@@ -4,6 +4,7 @@ import { KEYSPACE_NAME_LENGTH_MAX, LOG_KEYSPACES } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf, PARTICIPANT } from "@quorate/machine";
 import { storedKeyOf, USABLE_KEY } from "../app/idempotency-key.ts";
 import type { Quorate } from "../connection.ts";
+import { APPEND_MARKS, refuseMisplacedOptions } from "../misplaced-options.ts";
 import type { RunScope } from "../transactions/transact.ts";
 import type { ExpectedEnd } from "./append-conditions.ts";
 import { Appender } from "./appender.ts";
@@ -98,6 +99,7 @@ function createLog<Value>(log: StoredLog, appender: () => Appender, checkTrim: C
   });
   const methods: Pick<ReplicatedLog<Value>, keyof typeof LOG_ARGUMENTS> = {
     async append(value, options = {}) {
+      refuseMisplacedOptions("log.append(", value, arguments[1], APPEND_MARKS);
       const { idempotencyKey, expectedEnd } = options;
       return appender().append(encodeLogValue(value), options, {
         idempotencyKey: storedKeyOf(idempotencyKey) ?? undefined,

@@ -1,6 +1,7 @@
 import { argument, encodeWithMaps, type LiteralHint, type Refusal, type Uninferred } from "@quorate/base";
 import { mayPass } from "@quorate/keyed";
 import type { CallOptions, Exact, PlannedCommand, Replying, ReplyTo, Transactional } from "@quorate/machine";
+import { PART_MARKS, refuseMisplacedOptions } from "../misplaced-options.ts";
 import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
 import { Contest, type TransactionContext } from "./contest.ts";
 import { abortError, type TryAbort } from "./errors.ts";
@@ -98,6 +99,7 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
   const atomic: Atomic = {
     call(room: Transactional<unknown, unknown, unknown>, command: unknown, options?: { readonly expect?: unknown }) {
       argument.checkArguments("atomic.call", CALL_ARGUMENTS, arguments);
+      refuseMisplacedOptions("atomic.call(room, ", command, options, PART_MARKS);
       if (options !== undefined && "expect" in options && options.expect === undefined)
         throw misuse("atomic.call: expect is undefined. To accept any result, leave the option out.");
       const expected = options?.expect === undefined ? {} : { expected: encodeWithMaps(options.expect) };

@@ -1,5 +1,5 @@
 import { keyed, type KeyedMachineDefinition } from "@quorate/keyed";
-import { fromReducer } from "@quorate/machine";
+import { DELETE_STATE, fromReducer } from "@quorate/machine";
 
 /** The name of the keyed machine that the simulated clients use. */
 export const TALLY_MACHINE = "tally";
@@ -55,7 +55,7 @@ export function tallyMachine(version: number): TallyDefinition {
       version,
     },
     apply(state, command, { session, logTimeMs }) {
-      if (command.kind === "delete") return [undefined as unknown as Tally, state];
+      if (command.kind === "delete") return [DELETE_STATE, state];
       const visitors = state.visitors.includes(session)
         ? state.visitors
         : [...state.visitors, session].sort((one, other) => one - other);

@@ -1,5 +1,5 @@
 import type { FullKeyedShape, KeyedMachineDefinition } from "@quorate/keyed";
-import type { At } from "@quorate/machine";
+import { type At, DELETE_STATE } from "@quorate/machine";
 
 /** The types of a keyed machine, which this file does not need to know. */
 export type AnyKeyedMachine = KeyedMachineDefinition<unknown, unknown, unknown, unknown, unknown>;
@@ -80,7 +80,7 @@ export class PlainKeys {
     const [next, result] = this.#reducer.apply(state, command, at);
     if (stored === undefined && next === state) return result;
     key.sessions = new Set([...key.sessions, at.session]);
-    this.#replace(key, next, at);
+    this.#replace(key, next === DELETE_STATE ? undefined : next, at);
     return result;
   }
 
