@@ -16,6 +16,11 @@ export const APPENDS: readonly Removal[] = [
     "decodeCursor(store.get(key)?.value) !== cursor",
     "decodeCursor(store.get(key)?.value) < Math.min(0, cursor)",
   ]),
+  removal(72, "a log takes a batch that has overtaken another", "test/kv/keyspace/machine/effect-batches.test.ts", [
+    "kv/src/keyspace/logs/log-commands.ts",
+    "decodeCursor(store.get(key)?.value) !== cursor",
+    "decodeCursor(store.get(key)?.value) > cursor",
+  ]),
   removal(73, "a leader trusts the cursor of another cluster", TEST, [
     APPENDER,
     "isForeign = cursor >=",
