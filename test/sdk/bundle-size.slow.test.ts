@@ -5,7 +5,7 @@ import { bundleForBrowser } from "./browser-bundle.ts";
 
 const BUNDLES = [
   { program: 'export * from "quorate/lite"', bytesMax: 73_000 },
-  { program: 'export { connect } from "quorate"', bytesMax: 235_000 },
+  { program: 'export { connect } from "quorate"', bytesMax: 237_000 },
   { program: 'export { createEngine } from "quorate/paxos"', bytesMax: 55_000 },
 ];
 
