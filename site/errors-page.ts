@@ -58,6 +58,7 @@ export const OUTCOMES: { readonly [C in Code]: readonly Outcome[] | null } = {
   TOO_STALE: REFUSED,
   BURNT: REFUSED,
   REFUSED: IN_DOUBT,
+  MACHINE_STOPPED: REFUSED,
   MACHINE_FAULT: ["applied", "not-applied", "unknown"],
   NO_QUORUM: IN_DOUBT,
   NO_WORKER: IN_DOUBT,

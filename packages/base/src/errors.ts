@@ -96,7 +96,7 @@ export const ERROR_CLASSES: { readonly [C in Code]: ErrorClass } = {
   TOO_STALE: "unavailable",
   BURNT: "other",
   REFUSED: "other",
-  MACHINE_STOPPED: "stopped",
+  MACHINE_STOPPED: "other",
   MACHINE_FAULT: "other",
   NO_QUORUM: "other",
   NO_WORKER: "other",

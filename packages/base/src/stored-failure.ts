@@ -47,6 +47,9 @@ export interface FailureFields {
   readonly refusal: RefusalFields | null;
 }
 
+/** The `detail` of `MACHINE_STOPPED`: the machine, and the revisions whose results are in doubt. */
+export type StopDetail = { readonly machine: string; readonly revisionFrom: number; readonly revisionTo: number };
+
 /**
  * Only Quorate's own text has a reason, so a user's refusal that quotes some of its words has none.
  *
@@ -83,6 +86,13 @@ function readReason(code: string, text: string): Reason | null {
     default:
       return null;
   }
+}
+
+/** Returns the `detail` of a stored `MACHINE_STOPPED`, whose text is that of `describeStop`; null for any other failure. */
+export function decodeStoredStop(code: string, text: string): StopDetail | null {
+  if (code !== "MACHINE_STOPPED") return null;
+  const match = /^machine "(.*)" is stopped, .* from revision (\d+) to (\d+) /su.exec(text);
+  return match && { machine: match[1]!, revisionFrom: Number(match[2]), revisionTo: Number(match[3]) };
 }
 
 /** The part of `decodeStoredFailure` that frames of 0.9.0 lack. */

@@ -226,6 +226,8 @@ export interface ErrorFrame {
   readonly message: string;
   /** The node that the sender believes to be the leader. 0 means unknown. */
   readonly leader: number;
+  /** With `MACHINE_STOPPED`: becomes `QuorateError.detail`. */
+  readonly stop?: { readonly machine: string; readonly revisionFrom: number; readonly revisionTo: number };
   /** @hidden */
   readonly innerReason?: InnerReason;
   /**

@@ -77,17 +77,17 @@ export function refusalError(request: Request, frame: ErrorFrame): QuorateError 
   const code = frame.code as Code;
   // The stored result for an unknown machine does not name it.
   const reason = code === "UNKNOWN_MACHINE" ? reasonOfUnknown(machineNameOf(request.content.machine)) : frame.reason;
-  const { innerReason } = frame;
+  const { innerReason, stop: detail } = frame;
   if (code === "REFUSED" && request.content.kind === "read")
     return refusedError(refusalIn(frame), request.describe(), { outcome: "not-applied" });
   if (!frame.settled) {
     const outcome = code === "MACHINE_FAULT" && request.content.kind === "call" ? "applied" : "not-applied";
-    return requestError(request, code, `was refused: ${frame.message}`, { outcome, reason, innerReason });
+    return requestError(request, code, `was refused: ${frame.message}`, { outcome, detail, reason, innerReason });
   }
   // The client itself refuses a copy for another cluster as `not-applied`, but the first cluster may have applied one.
   const outcome = code === "SESSION_ENDED" && request.mayBeApplied ? "unknown" : frame.outcome;
   if (code !== "REFUSED")
-    return requestError(request, code, `ended: ${frame.message}`, { outcome, reason, innerReason });
+    return requestError(request, code, `ended: ${frame.message}`, { outcome, detail, reason, innerReason });
   return refusedError(refusalIn(frame), request.describe(), { outcome, request: request.id, reason, innerReason });
 }
 

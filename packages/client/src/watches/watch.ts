@@ -234,7 +234,7 @@ export class Watch implements ResponseHandler {
   }
 
   #refused(link: Link, frame: ErrorFrame): void {
-    const { code, reason, message } = frame;
+    const { code, reason, message, stop: detail } = frame;
     const knownCode = parseCode(code);
     const nowMs = this.#owner.nowMs();
     if (code !== "OVERLOADED") this.#overloadedFromMs = Infinity;
@@ -244,7 +244,9 @@ export class Watch implements ResponseHandler {
       return this.#owner.refused(link, message);
     const subject = `The watch of "${this.#options.machine}"`;
     if (knownCode === "REFUSED") return this.end(refusedError(refusalIn(frame), subject, { outcome: "not-applied" }));
-    this.end(new QuorateError(knownCode, `${subject} was refused: ${message}`, { outcome: "not-applied", reason }));
+    this.end(
+      new QuorateError(knownCode, `${subject} was refused: ${message}`, { outcome: "not-applied", detail, reason }),
+    );
   }
 
   /**

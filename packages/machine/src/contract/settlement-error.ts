@@ -3,6 +3,7 @@ import {
   codeEntry,
   type CodeEntry,
   decodeStoredFailure,
+  decodeStoredStop,
   describeSettlement,
   detailWithRefusal,
   type Outcome,
@@ -31,7 +32,7 @@ export function settlementError(request: RequestId, settlement: Settlement): Quo
     error === "REFUSED" ? text + (thrown ?? "") : text,
   );
   const words = refusal === null ? describeFailure(text, thrown, codeEntry(error)) : REFUSAL_MARK + refusal.reason;
-  const detail = { session: request.session, number: request.number, revision };
+  const detail = { session: request.session, number: request.number, revision, ...decodeStoredStop(error, text) };
   return new QuorateError(error, describeSettlement(request, words), {
     outcome: outcomeOf(request, settlement),
     detail: refusal === null ? detail : detailWithRefusal(detail, refusal),

@@ -4,6 +4,9 @@
  *
  * 0.9.0 has no `causes`. Its clients find a refusal at the end of the message, so the encoder appends it there, and the
  * decoder removes it. For its nodes, `readCausesInWords` stands in for the item.
+ *
+ * A client repeats a request whose error code it does not know, and a watch for ever. So `MACHINE_STOPPED` travels as
+ * `MACHINE_FAULT`, which is final for all clients, behind a fourth item: `stop`.
  */
 import {
   checkBoolean,
@@ -19,11 +22,12 @@ import {
   refusalTail,
   refusalTextIn,
   splitRefusal,
+  type StopDetail,
   STORED_WORDS,
 } from "@quorate/base";
 import type { ErrorFrame } from "@quorate/client";
 import { NODE_MAX } from "@quorate/paxos/ballot";
-import { checkItemSize, fitMessage, FRAME_LIMITS, type Item, readText, readWord } from "./check.ts";
+import { checkItemSize, fitMessage, FRAME_LIMITS, type Item, readNatural, readText, readWord } from "./check.ts";
 import { NO_REQUEST_ID, OUTCOMES, ServerTag } from "./tags.ts";
 
 type Causes = Omit<FailureFields, "reason">;
@@ -38,19 +42,30 @@ const OLD_WORDS: readonly (readonly [code: string, innerReason: InnerReason, wor
 ];
 
 export function encodeErrorItems(frame: ErrorFrame): readonly Item[] {
-  const { id, code, outcome, settled, leader, reason, innerReason, refusal } = frame;
+  const { id, outcome, settled, leader, reason, innerReason, refusal, stop } = frame;
+  const code = stop === undefined ? frame.code : "MACHINE_FAULT";
   const message = refusal === undefined ? frame.message : frame.message + refusalTail(refusal);
   const refusalItem = refusal === undefined ? null : [fitMessage(refusal.reason), refusal.codeAndData];
   return [
+    ...(stop === undefined ? [] : [encodeStop(stop)]),
     [ServerTag.causes, NO_REQUEST_ID, innerReason ?? "", refusalItem],
     [ServerTag.reason, NO_REQUEST_ID, reason ?? ""],
     [ServerTag.error, id, code, OUTCOMES.indexOf(outcome), settled, fitMessage(message), leader],
   ];
 }
 
+function encodeStop({ machine, revisionFrom, revisionTo }: StopDetail): Item {
+  return [ServerTag.stop, NO_REQUEST_ID, machine, revisionFrom, revisionTo];
+}
+
 /** @param index - the place of the `error` item. */
 export function decodeErrorItems(items: readonly Item[], index: number): ErrorFrame {
-  const [causesItem, reasonItem, item] = [items[index - 2], items[index - 1], items[index]!];
+  const [stopItem, causesItem, reasonItem, item] = [
+    items[index - 3],
+    items[index - 2],
+    items[index - 1],
+    items[index]!,
+  ];
   checkItemSize(item, 7);
   const code = readText(item[2], NAME_LENGTH_MAX);
   const text = readText(item[5], FRAME_LIMITS.messageLengthMax);
@@ -69,7 +84,14 @@ export function decodeErrorItems(items: readonly Item[], index: number): ErrorFr
     leader: expectInt(item[6], 0, NODE_MAX),
     ...(innerReason !== null && { innerReason }),
     ...(refusal !== null && { refusal }),
+    ...(stopItem?.[0] === ServerTag.stop && { code: "MACHINE_STOPPED", stop: decodeStop(stopItem) }),
   };
+}
+
+function decodeStop(item: Item): StopDetail {
+  checkItemSize(item, 5);
+  expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
+  return { machine: readText(item[2]), revisionFrom: readNatural(item[3]), revisionTo: readNatural(item[4]) };
 }
 
 /** A later release may send reasons that this one does not know. */

@@ -88,6 +88,8 @@ export const ServerTag = {
   features: 14,
   /** Precedes each `reason` item. */
   causes: 15,
+  /** Precedes the `causes` item of a `MACHINE_STOPPED` error. */
+  stop: 16,
 } as const;
 
 /**

@@ -1,4 +1,4 @@
-import { type Clock, type QuorateError, refusalOf, type RequestId } from "@quorate/base";
+import { type Clock, type QuorateError, refusalOf, type RequestId, type StopDetail } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, MemberChange, Route, StatusFields } from "@quorate/client";
 import type { Done, LeaseHolder, SnapshotChunk } from "@quorate/log";
 import type { ReadLevel, Reply, Watcher } from "@quorate/machine";
@@ -78,6 +78,7 @@ export function errorFrame(id: number, error: QuorateError, leader: number): Err
   const hint = error.detail["leader"];
   const { innerReason } = error;
   const refusal = refusalOf(error);
+  const stop = findStop(error);
   return {
     kind: "error",
     id,
@@ -89,7 +90,14 @@ export function errorFrame(id: number, error: QuorateError, leader: number): Err
     leader: typeof hint === "number" ? hint : leader,
     ...(innerReason !== undefined && { innerReason }),
     ...(refusal !== null && { refusal }),
+    ...(stop !== null && { stop }),
   };
+}
+
+function findStop({ code, detail: { machine, revisionFrom, revisionTo } }: QuorateError): StopDetail | null {
+  if (code !== "MACHINE_STOPPED" || typeof machine !== "string") return null;
+  if (typeof revisionFrom !== "number" || typeof revisionTo !== "number") return null;
+  return { machine, revisionFrom, revisionTo };
 }
 
 /**

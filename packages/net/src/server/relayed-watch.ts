@@ -1,5 +1,5 @@
-import { type Code, Knob, QuorateError, type Reason } from "@quorate/base";
-import type { EventFrame, Link, ResponseHandler, ServerFrame } from "@quorate/client";
+import { type Code, Knob, QuorateError } from "@quorate/base";
+import type { ErrorFrame, EventFrame, Link, ResponseHandler, ServerFrame } from "@quorate/client";
 import type { ServedWatcher } from "./port-context.ts";
 import type { BufferingWatch, RelayedEvents } from "./relayed-events.ts";
 
@@ -77,7 +77,7 @@ export class RelayedWatch implements ResponseHandler, ServedWatcher, BufferingWa
     if (frame.kind === "event") {
       this.#events.push(frame);
       this.#relayedEvents.add(this, frame.bytes.length + EVENT_OVERHEAD_BYTES);
-    } else if (frame.kind === "error") this.#fail(frame.code as Code, frame.message, frame.reason);
+    } else if (frame.kind === "error") this.#fail(frame.code as Code, frame.message, frame);
     else this.#fail("CLOSED", frame.kind === "watch-ended" ? frame.why : `answered with a ${frame.kind}`);
     this.#wake();
   }
@@ -88,8 +88,12 @@ export class RelayedWatch implements ResponseHandler, ServedWatcher, BufferingWa
   }
 
   /** Events that were not pulled are dropped: the client asks for them when it starts again. */
-  #fail(code: Code, why: string, reason: Reason | null = null): void {
-    this.#endError = new QuorateError(code, why, { outcome: "not-applied", reason });
+  #fail(code: Code, why: string, frame?: ErrorFrame): void {
+    this.#endError = new QuorateError(code, why, {
+      outcome: "not-applied",
+      detail: frame?.stop,
+      reason: frame?.reason,
+    });
     this.#dropEvents();
     this.#onEnd(this);
   }

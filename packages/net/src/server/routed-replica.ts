@@ -263,11 +263,11 @@ class ForwardedRequest implements ResponseHandler, PendingForward {
  * @param request - the id of a call; null for a read.
  */
 function decodeError(
-  { code, reason, innerReason, refusal, outcome, settled, message, leader }: ErrorFrame,
+  { code, reason, innerReason, refusal, stop, outcome, settled, message, leader }: ErrorFrame,
   request: RequestId | null,
 ): QuorateError {
   // A newer release may send a code that this program does not know. Pass it on unchanged.
-  const detail = settled ? { leader, revision: 0 } : { leader };
+  const detail = settled ? { ...stop, leader, revision: 0 } : { ...stop, leader };
   return new QuorateError(code as Code, message, {
     outcome,
     detail: refusal === undefined ? detail : detailWithRefusal(detail, refusal),

@@ -1,5 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
-import { type Code, decodeStoredFailure, type FailureFields, QuorateError } from "@quorate/base";
+import { type Code, decodeStoredFailure, decodeStoredStop, type FailureFields, QuorateError } from "@quorate/base";
 import { KEYSPACE_MACHINE, parseRoutingKey } from "@quorate/kv";
 import type { Abort, MachineSpan } from "@quorate/keyed";
 import { refusedError } from "@quorate/machine";
@@ -45,7 +45,7 @@ export function abortError(abort: TryAbort): QuorateError {
   return new QuorateError(
     cause === "unmet" ? "REFUSED" : (cause as Code),
     `The transaction has aborted at part ${part}${room}, and nothing was applied: ${describe(abort)}`,
-    { ...options, detail: { part, reason: abort.reason } },
+    { ...options, detail: { part, reason: abort.reason, ...decodeStoredStop(cause, abort.reason) } },
   );
 }
 
