@@ -205,4 +205,6 @@ export {
   type Suspect,
   VERDICTS,
 } from "./contract/stops.ts";
+export { describeGroupStop, type GroupStop, groupStopError } from "./contract/stop-reports.ts";
+export { machineOfStoppedAddress, stoppedAddress } from "./contract/stopped-address.ts";
 export { orderActivation, type StopOrder } from "./stops/orders.ts";

@@ -1,5 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
-import { backoffMs, type Code, decodeWithMaps, Knob, QuorateError } from "@quorate/base";
+import { backoffMs, type Code, decodeWithMaps, hasCode, Knob, QuorateError } from "@quorate/base";
 import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
@@ -197,7 +197,9 @@ export class Courier {
     if ((await callEffects(quorate, group, { kind: "settle", doneTo, failure }, CALL)) !== "done") return false;
     if (failure === null) return true;
     const failed = run[doneCount]!;
-    if (!mustWait(outcomes[doneCount]!) || failed.failures >= QUIET_FAILURES)
+    const outcome = outcomes[doneCount]!;
+    // The stop is in the log of each node already.
+    if (!hasCode(outcome, "MACHINE_STOPPED") && (!mustWait(outcome) || failed.failures >= QUIET_FAILURES))
       this.#context.onFailure(group, failed, failure.reason);
     return true;
   }
@@ -314,9 +316,10 @@ function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8
   }
 }
 
-/** Whether the target lacks space, or the deploy of the sender. */
+/** Whether the target is stopped, or lacks space or the deploy of the sender. */
 function mustWait(outcome: Outcome): boolean {
-  return outcome instanceof QuorateError && (outcome.reason === "backlog-full" || outcome.reason === "deploy-behind");
+  if (!(outcome instanceof QuorateError)) return false;
+  return outcome.code === "MACHINE_STOPPED" || outcome.reason === "backlog-full" || outcome.reason === "deploy-behind";
 }
 
 /** Returns null if the effect can simply be sent again. */

@@ -75,11 +75,13 @@ export class StoppedTimers implements NodePart {
     if (composite === null || composite.versions.size === 0) return CHECK_MS;
     const log = machinesOf(composite);
     if (!log.rules.refusesLossyJobs) return CHECK_MS;
-    const [machine, after = ""] = [...cursors].find(([name]) => log.find(name) !== undefined) ?? [];
-    if (!log.hasLeftStrictJobs || machine === undefined) {
+    const unfinished = [...cursors].filter(([name]) => log.find(name) !== undefined);
+    if (!log.hasLeftStrictJobs || unfinished.length === 0) {
       this.#passes.delete(group);
       return IDLE;
     }
+    const [machine, after = ""] = unfinished.find(([name]) => log.stops.find(name) === null) ?? [];
+    if (machine === undefined) return CHECK_MS;
     const next = await this.#context.client.use(({ client }) =>
       restartPage(group === MAIN_GROUP ? client : routerOf(client).callerOf(group), machine, after),
     );

@@ -18,6 +18,8 @@ import { readLocally } from "../runtime/read-locally.ts";
 
 /** Leaves nearly all of the time to the calls of users. */
 const PAGE_PAUSE_MS = 250;
+/** A stopped machine answers no query, and no event says that it has resumed. */
+const STOPPED_PAUSE_MS = 5_000;
 const NAMED_ROOMS_MAX = 3;
 
 /** A machine with a timer, in a group that this node leads. */
@@ -83,11 +85,12 @@ export class TimerReport implements NodePart {
 
   /** Reads one page. The machine notes the rooms that it finds. */
   async #search(): Promise<number> {
-    const next = this.#listTimed().find(
+    const unsearched = this.#listTimed().filter(
       ({ active, isRestored }) =>
         isRestored && isKeyed(active.definition) && this.#cursors.get(active.machine) !== null,
     );
-    if (next === undefined) return IDLE;
+    const next = unsearched.find(({ active }) => !active.account?.stop);
+    if (next === undefined) return unsearched.length === 0 ? IDLE : STOPPED_PAUSE_MS;
     const { definition, machine } = next.active;
     const query = { kind: "stopped", after: this.#cursors.get(machine) ?? "", limit: KEY_LIST_MAX };
     const { bytes } = await readLocally(next.replica, definition.name, encodeCbor(query));

@@ -47,6 +47,8 @@ interface Run {
   bytes: number;
   /** The number of spans that stay because of sessions, or of stored results (deploy rule 30). */
   pinned: number;
+  /** The machines whose keys stay, because the source or the target has stopped them. */
+  readonly stopped: string[];
   problem: string;
   progressMs: number;
 }
@@ -105,12 +107,16 @@ export class Mover {
     return 0;
   }
 
-  async #end({ move: { id }, spans, pinned, problem: lastProblem }: Run): Promise<void> {
+  async #end({ move: { id }, spans, pinned, stopped, problem: lastProblem }: Run): Promise<void> {
     const pinnedProblem =
       pinned === 0
         ? ""
         : "rooms stay because clients have sessions in them, or they store too many results for idempotency keys";
-    const problem = (spans.length > 0 ? lastProblem : pinnedProblem)
+    const stays = [
+      ...stopped.map((name) => `the rooms of machine "${name}" stay because it is stopped`),
+      pinnedProblem,
+    ];
+    const problem = (spans.length > 0 ? lastProblem : stays.filter((words) => words !== "").join("; "))
       .slice(0, MOVE_TEXT_LENGTH_MAX)
       .replace(/[\uD800-\uDFFF]$/u, "");
     await this.#context.calls.use((quorate) => changeRanges(quorate, { kind: "end-move", id, problem }, LIMIT));
@@ -138,6 +144,7 @@ export class Mover {
     }
     const isPaused = result.kind === "aborted" && result.abort.cause === "standby";
     if (result.kind === "moved") await this.#noteMoved(run, result);
+    else if (result.abort.cause === "MACHINE_STOPPED") skipMachine(run);
     else if (!isPaused) this.#skipPinned(run, slice.span, result);
     run.problem = isPaused ? PAUSED : "";
     run.progressMs = clock.nowMs();
@@ -207,6 +214,13 @@ function continueAt({ spans }: Run, from: string): void {
   spans.splice(0, 1, ...(from < rest.end ? [{ ...rest, from }] : []));
 }
 
+/** A move that waited for the resume would hold up all other moves of its two groups. */
+function skipMachine({ spans, stopped }: Run): void {
+  const { machine } = spans[0]!;
+  stopped.push(machine);
+  spans.splice(0, Infinity, ...spans.filter((span) => span.machine !== machine));
+}
+
 function begin(move: RangeMove, clock: Clock, limits: RangeLimits): Run {
   const pace = new MovePace(limits.moveRestPercent);
   return {
@@ -216,6 +230,7 @@ function begin(move: RangeMove, clock: Clock, limits: RangeLimits): Run {
     slice: null,
     bytes: 0,
     pinned: 0,
+    stopped: [],
     problem: "",
     progressMs: clock.nowMs(),
   };

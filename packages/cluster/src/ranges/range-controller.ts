@@ -2,7 +2,6 @@ import { QuorateError } from "@quorate/base";
 import {
   type CatalogState,
   encodeSplitReason,
-  mayMove,
   type MoveOrder,
   rangesOf,
   runnableMoves,
@@ -32,6 +31,7 @@ import type { Quorate } from "@quorate/sdk";
 import type { Duty } from "../runtime/duty.ts";
 import { changeRanges } from "../runtime/group-calls.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
+import { KnownStops } from "./known-stops.ts";
 import { writeMetaTable } from "./meta-table.ts";
 import {
   addEmptyGroups,
@@ -41,6 +41,7 @@ import {
   findShare,
   findTail,
   isComplete,
+  isMovable,
   rangesByMachine,
   type RangeView,
   readRangeView,
@@ -77,6 +78,7 @@ export class RangeController {
   mergeAdvice: ReturnType<typeof adviseMerge> = null;
   readonly #context: RangeControllerContext;
   readonly #splitRules = new NodeSplitRules();
+  readonly #stops: KnownStops;
   #history: LoadHistory | null = null;
   /** The ranges that this controller has last written to the meta table. */
   #metaRows = "";
@@ -92,6 +94,7 @@ export class RangeController {
   constructor(context: RangeControllerContext) {
     const backoff = { firstMs: SOON_MS, mostMs: Math.max(SOON_MS, context.limits.rangeRoundMs) };
     this.#context = context;
+    this.#stops = new KnownStops(context.client);
     this.duty = context.duty("range controller", { round: () => this.#round(), wakeMs: SOON_MS, backoff });
   }
 
@@ -100,7 +103,10 @@ export class RangeController {
     const catalog = catalogIfLeading();
     if (catalog === null || catalog.groups.length === 0)
       [this.#history, this.#metaRows, this.mergeAdvice] = [null, "", null];
-    else await this.#control(await readRangeView(catalog, ask, false));
+    else {
+      const stopped = await this.#stops.read(catalog);
+      await this.#control({ ...(await readRangeView(catalog, ask, false)), stopped });
+    }
     return Math.max(SOON_MS, limits.rangeRoundMs, (catalog?.groups.length ?? 0) * ROUND_MS_PER_GROUP);
   }
 
@@ -137,7 +143,6 @@ export class RangeController {
       ...this.#context.limits,
       splitBytes: await this.#chooseSplitBytes(view, groupsForNodes, steadyMs),
     };
-    const isMovable = (name: string): boolean => mayMove(catalog, name);
     const isSpreading = isSteady && history.isSpreading(nowMs);
     const needsTransactions = isSpreading || leadersOverloadedMs >= 0;
     const transactions = needsTransactions ? await countTransactions(view, ask) : null;
@@ -150,7 +155,7 @@ export class RangeController {
       layout: await this.#readLayout(view, sharing.bytesMin),
       groupsForNodesMs,
       mayAddGroup,
-      mayMove: isMovable,
+      mayMove: (machine) => isMovable(view, machine),
       leadingNodes: countLeadingNodes(catalog),
       leadersOverloadedMs,
       isSpreading,

@@ -50,6 +50,8 @@ export interface RangeView {
   readonly reports: readonly RangeReport[];
   /** In ascending order. Groups without a leader are missing. */
   readonly groups: readonly GroupRanges[];
+  /** The machines that are known to be stopped in some group. */
+  readonly stopped?: readonly string[];
 }
 
 export interface OwnedRange extends SizedRange {
@@ -86,6 +88,10 @@ export async function countTransactions({ reports }: RangeView, ask: AskNode): P
     if (error instanceof QuorateError) return null;
     throw error;
   }
+}
+
+export function isMovable({ catalog, stopped }: RangeView, machine: string): boolean {
+  return mayMove(catalog, machine) && stopped?.includes(machine) !== true;
 }
 
 export function isComplete({ catalog, groups }: RangeView): boolean {
@@ -153,7 +159,7 @@ export async function survey(ask: AskNode, leader: number, request: SurveyReques
  * @param by - `share` is by size, but divides all machines, and those with few keys by their positions.
  */
 export async function findLowerPart(
-  { catalog }: RangeView,
+  view: RangeView,
   ask: AskNode,
   { group, leader, ranges }: GroupRanges,
   by: "size" | "load" | "share" | "positions",
@@ -164,7 +170,7 @@ export async function findLowerPart(
   const keysOf = (machine: string): number => rangesOfMachine(machine).reduce((sum, { keys }) => sum + keys, 0);
   const dividesAll = by === "share" || by === "positions";
   const machines = [...new Set(ranges.map((range) => range.machine))].filter(
-    (machine) => mayMove(catalog, machine) && (dividesAll || keysOf(machine) > 0),
+    (machine) => isMovable(view, machine) && (dividesAll || keysOf(machine) > 0),
   );
   const sizes = new Map(machines.map((machine) => [machine, bytesOf({ ranges: rangesOfMachine(machine) })]));
   const findPart = async (machine: string, share: number): Promise<Span | null> => {
@@ -191,7 +197,7 @@ export async function findLowerPart(
     return found;
   };
   // The rooms of the chosen machine may have had to stay.
-  const hasFailed = Boolean(rangesOf(catalog).ended.findLast(({ from }) => from === group)?.problem);
+  const hasFailed = Boolean(rangesOf(view.catalog).ended.findLast(({ from }) => from === group)?.problem);
   const together =
     by === "size" && machines.length > 1 && !hasFailed ? await collect(chooseMachines(sizes, groupShare)) : null;
   // The largest machine may have only one room.
@@ -203,13 +209,13 @@ export async function findLowerPart(
  * data are divided by their positions, so that the receiver also gets its part of their future keys.
  */
 export async function findShare(
-  { catalog }: RangeView,
+  view: RangeView,
   ask: AskNode,
   { group, leader, ranges }: GroupRanges,
   share: number = 1 / 2,
   shareMax: number = 1,
 ): Promise<Pick<MoveOrder, "spans" | "bytes">> {
-  const movable = ranges.filter(({ machine }) => mayMove(catalog, machine));
+  const movable = ranges.filter(({ machine }) => isMovable(view, machine));
   const machines = new Set(movable.map(({ machine }) => machine));
   const wantedBytes = share * bytesOf({ ranges: movable });
   const found = { spans: [] as MachineRange[], bytes: 0 };

@@ -4,6 +4,7 @@ import type { CommandHistory } from "./apply/command-history.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
 import type { ReplicaParts } from "./replica-parts.ts";
 import { roleOf } from "./replica-status.ts";
+import { findStateHolder } from "./stops/disputed-state.ts";
 
 /** Gives code in the same process the state of a replica, whenever that is the state after a whole entry. */
 export class AppliedState {
@@ -24,6 +25,11 @@ export class AppliedState {
   /** Only the main group has one. */
   get history(): CommandHistory | null {
     return this.#parts.applier.history;
+  }
+
+  /** See `findStateHolder`. */
+  findHolder(): number {
+    return findStateHolder(this.#context, this.#parts);
   }
 
   /** Returns the state, or why it must not be read. Do not keep it: a snapshot or a rebuild replaces it. */

@@ -54,6 +54,7 @@ import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
 import type { IdleTime } from "./context/log-clock.ts";
 import type { CheckpointReason } from "./checkpoints/reasons.ts";
+import { findBackupRefusal } from "./stops/disputed-state.ts";
 import { AppliedState } from "./applied-state.ts";
 import { Inspector } from "./inspector.ts";
 import { findUpkeepMs } from "./next-turn.ts";
@@ -218,7 +219,8 @@ export class GroupReplica implements Replica {
 
   snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>, holder?: LeaseHolder): void {
     const { callbacks, clock, wake } = this.#context;
-    if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
+    const refusal = this.#refusal ?? (slot === 0 ? findBackupRefusal(this.#context, this.#parts) : null);
+    if (refusal !== null) return callbacks.refuse(done, refusal);
     const holding: Done<SnapshotChunk> = (error, chunk) => {
       if (error === null && this.#failure === null && position + chunk.bytes.length < chunk.bytesTotal)
         this.store.backups.holdForNextPart(chunk.slot, holder);
@@ -245,13 +247,14 @@ export class GroupReplica implements Replica {
 
   freeze(done: Done<number>, holder?: LeaseHolder): void {
     const { callbacks, group, wake } = this.#context;
-    const slot = this.#refusal === null ? this.#parts.checkpoints.freeze() : null;
+    const refusal = this.#refusal ?? findBackupRefusal(this.#context, this.#parts);
+    const slot = refusal === null ? this.#parts.checkpoints.freeze() : null;
     if (slot !== null) this.store.backups.holdFrozen(slot, holder);
     if (slot !== null) callbacks.add(done, null, slot);
     else
       callbacks.refuse(
         done,
-        this.#refusal ??
+        refusal ??
           new QuorateError("TOO_STALE", `group ${group} is busy with another snapshot`, { outcome: "not-applied" }),
       );
     wake();

@@ -47,6 +47,7 @@ import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { SessionTable } from "../session/table.ts";
 import type { Image, MachineDefinition, Restore, Shape, StateMachine, Watcher } from "../contract/state-machine.ts";
+import { machineOfStoppedAddress } from "../contract/stopped-address.ts";
 import { type MachineStops, VERDICTS } from "../contract/stops.ts";
 import type { ImportTarget } from "../contract/import-target.ts";
 import { mayHaveEmptyKey } from "../contract/import-target.ts";
@@ -222,7 +223,8 @@ class ComposedMachine implements Composite {
 
   query(machine: string, query: Uint8Array, waitsUpTo: number = 0): Uint8Array {
     if (machine === SESSION_MACHINE) return decodeRequest(machine, () => listSessions(this.#table, query));
-    const active = this.#activeMachines.get(machine);
+    const active = this.#activeMachines.get(machineOfStoppedAddress(machine) ?? machine);
+    // A stop does not concern an operator's address. The node decides whether this replica's state counts.
     if (active.account !== null) this.#activeMachines.stops.requireReadable(machine);
     const { ranges } = this.#activeMachines;
     if (ranges !== null) ranges.readWaitsUpTo = waitsUpTo;

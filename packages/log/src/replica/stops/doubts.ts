@@ -13,7 +13,7 @@
  * - A refuted replica stays so until a seal, a peer that is not refuted, or an order vouches for its state.
  */
 import { nextBackoffMs } from "@quorate/base";
-import { type MachineStops, machineStopped, type StopCause, type Suspect, VERDICTS } from "@quorate/machine";
+import { groupStopError, type MachineStops, type StopCause, type Suspect, VERDICTS } from "@quorate/machine";
 import { type Entry, nodeOf } from "@quorate/paxos";
 import { Claim } from "../../transport/fault-messages.ts";
 import type { Applier } from "../apply/applier.ts";
@@ -275,7 +275,8 @@ export class Doubts {
     const stopped = stops.list();
     const unreported = stopped.filter(({ machine }) => !this.#reported.includes(machine));
     this.#reported = stopped.map(({ machine }) => machine);
-    for (const stop of unreported) context.report(machineStopped(stop));
+    for (const stop of unreported)
+      context.report(groupStopError({ ...stop, group: context.group, keeper: stops.keeper }));
     if (unreported.length > 0) onUnreadable();
     if (stops.keeper !== null) {
       // Only the keeper's state counts now, not that of an earlier majority.
