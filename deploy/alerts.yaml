@@ -107,6 +107,15 @@ groups:
         for: 10m
         annotations:
           summary: A room refuses the calls of another room, or throws. "quorate effect list" says why.
+      - alert: QuorateMachineIsStopped
+        expr: max by (machine) (quorate_machine_stopped) > 0
+        annotations:
+          summary: The replicas of machine {{ $labels.machine }} differ, so its calls fail. "quorate status" names the revisions in doubt and the likely cause, and says how to resume it.
+      - alert: QuorateReplicaIsInDoubt
+        expr: quorate_replicas_in_doubt > 0
+        for: 5m
+        annotations:
+          summary: The node has another state of a machine than was acknowledged or than its peers have. It takes no checkpoints, so its log grows. "quorate status" says what to do.
       - alert: QuorateTimerHasStopped
         expr: quorate_timers_stopped > 0
         for: 1m

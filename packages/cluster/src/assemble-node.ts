@@ -43,6 +43,7 @@ import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
 import { NodeRejoin } from "./standby/node-rejoin.ts";
 import { NodeStandby } from "./standby/node-standby.ts";
 import { StandbyCheck } from "./standby/standby-check.ts";
+import { NodeStops } from "./stops/node-stops.ts";
 import { overloadFields } from "./overload-status.ts";
 import { statusFields } from "./status-fields.ts";
 import { NodeTransactions } from "./transactions/node-transactions.ts";
@@ -137,6 +138,7 @@ export class AssembledNode {
       runs,
       this.transactions.heldResolves,
       presentWatches(clock),
+      new NodeStops(context),
       this.#members,
       this.placement,
       this.health,

@@ -86,3 +86,6 @@ export {
 export { type About, aboutOf, callCode, queryCode } from "./deploys/code-calls.ts";
 export { LocalRunner } from "./admin/local-runner.ts";
 export type { RunnerLimits } from "./deploys/runner-pool.ts";
+export { findStops, resumeMachine } from "./admin/resume-machine.ts";
+export { STOPS_ADDRESS } from "./stops/messages.ts";
+export { readStops, surveyStops } from "./stops/stop-calls.ts";

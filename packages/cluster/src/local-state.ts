@@ -6,7 +6,7 @@
  * - It keeps no state of its own. Each read asks `AppliedState`, which refuses a state that is torn or known to be wrong.
  * - Listeners run after the replica's turn, and their errors never reach it.
  */
-import { argument, type Clock, describeThrown, QuorateError } from "@quorate/base";
+import { argument, type Clock, describeThrown, hasCode, QuorateError } from "@quorate/base";
 import { limitWait, retryWithin } from "@quorate/client";
 import type { GroupReplica, Replica } from "@quorate/log";
 import {
@@ -15,6 +15,7 @@ import {
   type ExtendedDefinition,
   type LocalReducer,
   machinesOf,
+  machineStopped,
 } from "@quorate/machine";
 import { probeRead } from "@quorate/net";
 
@@ -25,7 +26,7 @@ export interface LocalState<State> {
    * It may lack recent writes, and on a node that is cut off, any number of them.
    *
    * @throws QuorateError `TOO_STALE` while the node repairs its state or is not a member; the reason if it has halted or
-   * failed; `CLOSED` after `close`.
+   * failed; `MACHINE_STOPPED` while the machine is stopped; `CLOSED` after `close`.
    */
   readonly state: State;
   /** Waits until `state` has all writes that were acknowledged before. A read after it is linearizable. */
@@ -34,7 +35,7 @@ export interface LocalState<State> {
    * Calls `listener` soon with the present state, and then with the newest one after changes. Returns a function that
    * ends the subscription. If a callback throws or rejects, the node reports that to its `onError`, and continues.
    *
-   * @param onUnreadable - called when `state` begins to throw. If the node recovers, `listener` is called again.
+   * @param onUnreadable - called when `state` begins to throw, and again if the machine is then stopped. If the node recovers, `listener` is called again.
    */
   subscribe(listener: (state: State) => unknown, onUnreadable?: (error: QuorateError) => unknown): () => void;
 }
@@ -58,6 +59,7 @@ const SUBSCRIBE_ARGUMENTS = { listener: argument.callback, onUnreadable: argumen
 /** These stand in for a state in what a subscriber was last told. */
 const NOTHING = Symbol("nothing");
 const UNREADABLE = Symbol("unreadable");
+const STOPPED = Symbol("stopped");
 
 /** See `EmbeddedNode.local`. */
 export async function openLocalState<State>(
@@ -109,7 +111,7 @@ class ReducerReader<State> implements LocalState<State> {
       clock,
       options,
       ({ timeoutMs, signal }) => limitWait(clock, timeoutMs, signal, this.#catchUp(), tooLate),
-      ({ code }) => code !== "ABORTED" && code !== "BAD_OPTION" && this.#replica.failure === null,
+      (error) => !hasCode(error, "ABORTED", "BAD_OPTION", "MACHINE_STOPPED") && this.#replica.failure === null,
     );
   }
 
@@ -118,8 +120,8 @@ class ReducerReader<State> implements LocalState<State> {
     let told: unknown = NOTHING;
     return this.#replica.applied.listen(() => {
       const found = this.#find();
-      const identity = found instanceof QuorateError ? UNREADABLE : found.stateIdentity;
-      if (Object.is(identity, told)) return;
+      const identity = identify(found);
+      if (Object.is(identity, told) || (identity === UNREADABLE && told === STOPPED)) return;
       told = identity;
       void this.#guard(() => (found instanceof QuorateError ? onUnreadable?.(found) : listener(found.shareState())));
     });
@@ -142,6 +144,9 @@ class ReducerReader<State> implements LocalState<State> {
   #find(): LocalReducer<State> | QuorateError {
     const composite = this.#replica.applied.find();
     if (composite instanceof QuorateError) return composite;
+    const stop = composite.stops?.find(this.#name) ?? null;
+    if (stop !== null) return machineStopped(stop);
+    if (composite.stops?.doubted.includes(this.#name) === true) return doubted(this.#name);
     const machine: object | undefined = machinesOf(composite).find(this.#name)?.machine;
     if (machine === undefined) return notActive(this.#name);
     return "shareState" in machine ? (machine as LocalReducer<State>) : notAReducer(this.#name);
@@ -161,6 +166,16 @@ class ReducerReader<State> implements LocalState<State> {
       );
     }
   }
+}
+
+function identify(found: LocalReducer<unknown> | QuorateError): unknown {
+  if (!(found instanceof QuorateError)) return found.stateIdentity;
+  return found.code === "MACHINE_STOPPED" ? STOPPED : UNREADABLE;
+}
+
+function doubted(machine: string): QuorateError {
+  const message = `the local state of machine "${machine}" cannot be read, because it differs from that of another node. Try again`;
+  return new QuorateError("TOO_STALE", message, { outcome: "not-applied", detail: { machine } });
 }
 
 function notAReducer(machine: string): QuorateError {

@@ -3,8 +3,10 @@
  *
  * A state is sent from an image, which later steps cannot change. Each request encodes one piece of it, so the node
  * serves between the pieces, and a slow reader costs only the memory of the old state.
+ *
+ * A stopped machine is shown only by a node whose state counts.
  */
-import { QuorateError } from "@quorate/base";
+import { QuorateError, reasonOf } from "@quorate/base";
 import { REVISION_QUERY } from "@quorate/client";
 import type { GroupReplica, HistoryPage } from "@quorate/log";
 import {
@@ -33,6 +35,7 @@ import { notActive } from "./local-state.ts";
 import type { NodeContext, NodePart } from "./runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "./runtime/node-requests.ts";
 import { promiseOf } from "./runtime/promise-of.ts";
+import { requireCountingState } from "./stops/node-stops.ts";
 
 const PIECE_BYTES = 256 << 10;
 const DOWNLOADS_MAX = 4;
@@ -42,6 +45,8 @@ const IDLE_MS = 10_000;
 interface Download extends Pick<StatePiece, "version" | "revision"> {
   readonly machine: string;
   readonly image: Image;
+  /** The image of a reducer fills each chunk but the last, which saves a request. */
+  readonly fillsChunks: boolean;
 }
 
 export class MachineInspection implements NodePart {
@@ -96,12 +101,11 @@ export class MachineInspection implements NodePart {
       const message = `this node no longer has that state of "${request.machine}", because its reader was silent for ${IDLE_MS} ms. Read it again`;
       throw new QuorateError("COMPACTED", message, { outcome: "not-applied" });
     }
-    const { image, version, revision } = download;
-    const bytes = image.next(PIECE_BYTES) ?? new Uint8Array(0);
-    // The image of a reducer fills each chunk but the last.
-    if (bytes.length < PIECE_BYTES) {
+    const { image, version, revision, fillsChunks } = download;
+    const bytes = readChunk(download);
+    if (bytes === null || (fillsChunks && bytes.length < PIECE_BYTES)) {
       image.release();
-      return { version, revision, bytes, cursor: 0 };
+      return { version, revision, bytes: bytes ?? new Uint8Array(0), cursor: 0 };
     }
     const cursor = ++this.#lastCursor;
     const cancelExpiry = this.#context.clock.after(IDLE_MS, () => this.#take(cursor)!.image.release());
@@ -110,19 +114,25 @@ export class MachineInspection implements NodePart {
   }
 
   #freeze({ machine }: MachineRequest, replica: GroupReplica): Download {
-    this.#require(machine);
+    const definition = this.#require(machine);
     const composite = requireIntact(replica);
+    requireCountingState(replica, this.#context.node, machine);
     const active = machinesOf(composite).find(machine);
     if (active === undefined) throw notActive(machine);
-    if (!("shareState" in active.machine)) {
-      const message = `the state of machine "${machine}" cannot be read, because it is keyed, or fromReducer has not made it`;
+    if (isKeyed(definition)) {
+      const message = `machine "${machine}" is keyed, so it has a state for each room. See: quorate room --help`;
       throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
     }
     if (this.#downloads.size >= DOWNLOADS_MAX) {
       const message = `this node is sending ${DOWNLOADS_MAX} large states already. Try again in ${IDLE_MS / 1_000} s`;
       throw new QuorateError("OVERLOADED", message, { outcome: "not-applied" });
     }
-    return { machine, version: active.version, revision: composite.revision, image: active.machine.image() };
+    const origin = { machine, version: active.version, revision: composite.revision };
+    try {
+      return { ...origin, image: active.machine.image(), fillsChunks: "shareState" in active.machine };
+    } catch (thrown) {
+      throw imageFault(machine, thrown);
+    }
   }
 
   #take(cursor: number): Download | undefined {
@@ -136,6 +146,7 @@ export class MachineInspection implements NodePart {
     this.#require(machine);
     const replica = await this.#catchUp(minRevision);
     requireIntact(replica);
+    requireCountingState(replica, this.#context.node, machine);
     const { history } = replica.applied;
     must(history !== null, "the main group has a history");
     const { commands, beginsAfter } = await promiseOf<HistoryPage>((done) => history.read(cursor, done));
@@ -162,6 +173,20 @@ export class MachineInspection implements NodePart {
     await promiseOf<Reply>((done) => replica.read("session", revision, SESSION_MACHINE, REVISION_QUERY, done));
     return replica as GroupReplica;
   }
+}
+
+function readChunk({ machine, image }: Download): Uint8Array | null {
+  try {
+    return image.next(PIECE_BYTES);
+  } catch (thrown) {
+    image.release();
+    throw imageFault(machine, thrown);
+  }
+}
+
+function imageFault(machine: string, cause: unknown): QuorateError {
+  const message = `machine "${machine}" threw while it encoded its state: ${reasonOf(cause)}. Correct its image`;
+  return new QuorateError("MACHINE_FAULT", message, { outcome: "not-applied", detail: { machine }, cause });
 }
 
 function requireIntact(replica: GroupReplica): Composite {

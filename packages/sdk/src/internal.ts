@@ -74,7 +74,7 @@ export {
 } from "./app/tables/stored-tenant.ts";
 export { deleteJob, type ListedJob, listJobs, listQueues, type QueueCounts, retryJob } from "./recipes/queue-admin.ts";
 export { type MachineClient, machineClient } from "./machine-client.ts";
-export { MachineReader, type ReducerState, unknownMachine } from "./machines/machine-reader.ts";
+export { type MachineImage, MachineReader, type ReducerState, unknownMachine } from "./machines/machine-reader.ts";
 export {
   type LoggedCommand,
   type LogPage,
@@ -84,6 +84,7 @@ export {
   type MachineRequest,
   type StatePiece,
 } from "./machines/messages.ts";
+export { readingStopped } from "./machines/read-stopped.ts";
 export { UntypedRooms } from "./untyped-rooms.ts";
 export { GROWTH_TOPIC, growthCodec } from "./stores/snapshots/growth-gauge.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";

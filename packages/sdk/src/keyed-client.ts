@@ -163,10 +163,15 @@ export function keyedClient<State, Command, Result, Query, Answer>(
   return anyRoomsClient(client, definition);
 }
 
-/** Also takes deployed rooms, whose definition is internal. */
+/**
+ * Also takes deployed rooms, whose definition is internal.
+ *
+ * @param wrap - returns the caller for reads.
+ */
 export function anyRoomsClient<State, Command, Result, Query, Answer>(
   { groups }: Pick<Client, "groups">,
   definition: RoomsDefinition<State, Command, Result, Query, Answer>,
+  wrap: typeof withLargeAnswers = withLargeAnswers,
 ): KeyedClientOf<State, Command, Result, Query, Answer> {
   const { name, reducer } = definition;
   const endsWithClient = reducer?.sessionEnded !== undefined;
@@ -184,7 +189,7 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
     const router = routerOf({ groups });
     const content = method === "keys" ? "keys" : query === undefined ? "states" : { query };
     const read: Listing["read"] = (group, page) =>
-      typedClient(withLargeAnswers(router.callerOf(group), () => router)).read(page as Shape["query"], options);
+      typedClient(wrap(router.callerOf(group), () => router)).read(page as Shape["query"], options);
     yield* listRooms({ router, machine: name, options, prefix, content, read }, [ALL_KEYS], after);
   }
   const getRouter = (): RangeRouter => routerOf({ groups });
@@ -194,7 +199,7 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
       const caller = groups.callerOf(name, key, { endsWithClient });
       // Most handles make one call, or are a part of a transaction.
       let [forCalls, forReads]: (MachineClient<Shape> | undefined)[] = [];
-      const reader = (): Caller => withLargeAnswers(caller, getRouter);
+      const reader = (): Caller => wrap(caller, getRouter);
       const handle: KeyClient<State, Command, Result, Query, Answer> & WatchesQueries = {
         key,
         [PARTICIPANT]: {

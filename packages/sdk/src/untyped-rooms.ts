@@ -12,8 +12,9 @@ import {
 } from "@quorate/keyed";
 import { type Caller, type CallOptions, fromReducer } from "@quorate/machine";
 import { ALL_KEYS, positionOf } from "@quorate/ranges";
-import { type KeyedClient, keyedClient } from "./keyed-client.ts";
+import { anyRoomsClient, type KeyedClient } from "./keyed-client.ts";
 import { sendEdit, withLargeAnswers } from "./large-rooms.ts";
+import { readingStopped } from "./machines/read-stopped.ts";
 import { notActiveError } from "./not-active.ts";
 import { listRooms } from "./room-pages.ts";
 
@@ -24,9 +25,12 @@ export class UntypedRooms {
   readonly rooms: KeyedClient<unknown, unknown, unknown, unknown, unknown>;
   readonly #client: Client;
   readonly #machine: string;
+  readonly #withStopped: (caller: Caller) => Caller;
 
-  constructor(client: Client, machine: string) {
+  /** @param onStopped - with it, the rooms of a stopped machine can be read (see `readingStopped`). */
+  constructor(client: Client, machine: string, onStopped?: (error: QuorateError) => void) {
     this.#client = client;
+    this.#withStopped = (caller) => (onStopped === undefined ? caller : readingStopped(caller, onStopped));
     this.#machine = machine;
     // A client runs none of these functions. With `sessionEnded`, its session ends when it closes.
     const standIn = fromReducer<unknown, unknown, unknown, unknown, unknown>({
@@ -37,7 +41,9 @@ export class UntypedRooms {
       query: (state) => state,
       sessionEnded: (state) => state,
     });
-    this.rooms = keyedClient(client, keyed(standIn));
+    this.rooms = anyRoomsClient(client, keyed(standIn), (caller, router) =>
+      withLargeAnswers(this.#withStopped(caller), router),
+    );
   }
 
   /** Returns the whole state, even if the machine has a `query`; null if the room is not stored. */
@@ -74,7 +80,7 @@ export class UntypedRooms {
     query: Omit<RankingQuery, "kind">,
     options: CallOptions,
   ): Promise<Ranking & { readonly revision: number }> {
-    const caller = routerOf(this.#client).callerOf(group);
+    const caller = this.#withStopped(routerOf(this.#client).callerOf(group));
     const { bytes, revision } = await caller.read(this.#machine, encodeCbor({ kind: "ranking", ...query }), {
       ...options,
       level: "stale",
@@ -83,7 +89,7 @@ export class UntypedRooms {
   }
 
   async #read(caller: Caller, query: AnyShape["query"], options: CallOptions): Promise<AnyShape["answer"]> {
-    const reader = withLargeAnswers(caller, () => routerOf(this.#client));
+    const reader = withLargeAnswers(this.#withStopped(caller), () => routerOf(this.#client));
     return decodeWithMaps((await reader.read(this.#machine, encodeCbor(query), options)).bytes) as AnyShape["answer"];
   }
 }

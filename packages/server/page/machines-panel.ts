@@ -21,8 +21,9 @@ export class MachinesPanel {
   /** The versions that the nodes report, now and at the last listing. The list changes only with them. */
   #versions = "";
   #listedVersions: string | null = null;
+  #stopped: readonly string[] = [];
   /** The machine that the panel shows, and whether its state is worth reading again. */
-  #shown = { name: "", canChange: false };
+  #shown = { name: "", canChange: false, isStopped: false };
 
   constructor({ client }: Quorate) {
     this.#reader = new MachineReader(client, { timeoutMs: READ_TIMEOUT_MS });
@@ -31,6 +32,7 @@ export class MachinesPanel {
   refresh(cluster: ObservedCluster): void {
     const report = cluster.source?.report;
     this.#versions = `${report?.versions} ${report?.supportedVersions}`;
+    this.#stopped = report?.stoppedMachines?.split("\n") ?? [];
     this.#reading.refresh(cluster, this.#choice.value);
   }
 
@@ -39,9 +41,10 @@ export class MachinesPanel {
     const description = this.#machines.find(({ machine }) => machine === name);
     if (description === undefined) return "whole";
     if (name !== this.#shown.name) this.#show(description, "", "");
-    else if (!this.#shown.canChange) return "whole";
+    else if (!this.#shown.canChange && this.#shown.isStopped === this.#stopped.includes(name)) return "whole";
     else if (!this.#stateLength.isAvailable) return "partial";
-    this.#shown = { name, canChange: await this.#readState(description) };
+    const canChange = await this.#readState(description);
+    this.#shown = { ...this.#shown, canChange };
     return "whole";
   }
 
@@ -78,8 +81,9 @@ export class MachinesPanel {
   }
 
   #show({ machine, version, commands, queries }: MachineDescription, about: string, state: string): void {
-    this.#shown = { name: machine, canChange: true };
+    this.#shown = { name: machine, canChange: true, isStopped: this.#stopped.includes(machine) };
     const facts = [
+      this.#shown.isStopped ? "stopped" : "",
       version === 0 ? "not in force yet" : `version ${version}`,
       commands.length === 0 ? "" : `commands: ${commands.join(", ")}`,
       queries.length === 0 ? "" : `queries: ${queries.join(", ")}`,

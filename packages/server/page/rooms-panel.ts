@@ -81,7 +81,8 @@ export class RoomsPanel {
       element("option", { value: name }, name === APP_MACHINE ? "application" : name);
     setChildren(this.#machine, names, () => names.map(option));
     const machine = this.#machine.value;
-    const rooms = new UntypedRooms(this.#quorate.client, machine);
+    // The top of the page says if the machine is stopped.
+    const rooms = new UntypedRooms(this.#quorate.client, machine, () => undefined);
     const ids = catalog.inMainGroup.includes(machine) ? [1] : catalog.groups.map((_, index) => index + 2);
     const groups = this.#groups;
     const answers = await Promise.allSettled(

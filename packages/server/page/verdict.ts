@@ -52,6 +52,15 @@ export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "proce
     forecast.members.some(({ obstacle }) => obstacle !== "none") ||
     running.some(({ unreachableNodes }) => parseNodeIds(unreachableNodes).some((peer) => members.includes(peer)));
   const advice = adviceFor(forecast.spareNodes, missing.length > 0 || isImpaired, reports);
+  const stopped = new Set(reports.flatMap(({ stoppedMachines }) => stoppedMachines?.split("\n") ?? []));
+  if (stopped.size > 0) {
+    const names = [...stopped].map((name) => `"${name}"`).join(" and ");
+    const subject = stopped.size === 1 ? `Machine ${names} is` : `Machines ${names} are`;
+    const absence =
+      missing.length > 0 ? `Node ${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} missing. ` : "";
+    const rest = `Keys, locks and the other machines go on. ${absence}${advice}`;
+    return { mood: "bad", sentence: `${subject} stopped.`, advice: rest, problems };
+  }
   if (missing.length > 0) {
     return {
       mood: "warn",
@@ -99,7 +108,11 @@ export function adviseOnReturn(nodes: readonly number[], processes: ObservedClus
     const inState = nodes.filter((node) => (processes?.[node] ?? "ended") === state);
     return inState.length === 0 ? [] : [remedy(inState.join(" or "))];
   });
-  return steps.join(", or ").replace(/^./u, (first) => first.toUpperCase());
+  return capitalize(steps.join(", or "));
+}
+
+function capitalize(text: string): string {
+  return text.replace(/^./u, (first) => first.toUpperCase());
 }
 
 /**
@@ -130,6 +143,8 @@ function adviceFor(
 
 function findProblems(id: number, report: Readonly<Record<string, string | number | undefined>>): readonly string[] {
   const problems: string[] = [];
+  if (report["stopProblems"])
+    for (const line of String(report["stopProblems"]).split("\n")) problems.push(capitalize(line));
   if (report["failure"]) problems.push(`Node ${id} has failed: ${report["failure"]}`);
   if (report["diskFull"] === 1) problems.push(`Node ${id}: the disk is full: ${adviseOnFullDisk(report)}.`);
   if (report["diskStalled"] === 1) problems.push(`Node ${id}: the disk completes no writes. Check or replace it.`);

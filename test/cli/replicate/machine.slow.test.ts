@@ -150,5 +150,5 @@ test("a token for one machine gets no more than its watch would, and an admin an
   for (const line of ["export large -", "log large", "read cell", "list"])
     assert.match((await asApp(`machine ${line}`)).stderr, /\(DENIED\)/u, line);
   assert.equal(JSON.parse((await run("machine export large large.jsonl --json")).stdout).entries, 5);
-  assert.match((await run("machine list")).stdout, /^bank +reducer +1 +deposit +balance *$/mu);
+  assert.match((await run("machine list")).stdout, /^bank +reducer +1 +running +deposit +balance *$/mu);
 });

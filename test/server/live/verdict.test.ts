@@ -125,3 +125,16 @@ test("the verdict is bad while most voters are full", () => {
   const { mood, sentence } = judgeNodes(3, [{}, { diskFull: 1 }, { memory: "full" }]);
   assert.deepEqual([mood, sentence], ["bad", "Too few nodes can store writes."]);
 });
+
+test("a stopped machine is the headline, although all nodes work", () => {
+  const stopped = { stoppedMachines: "audit" };
+  const verdict = judgeNodes(3, [
+    { ...stopped, stopProblems: 'group 1: machine "audit" is stopped' },
+    stopped,
+    stopped,
+  ]);
+  assert.deepEqual(
+    [verdict.mood, verdict.sentence, verdict.problems],
+    ["bad", 'Machine "audit" is stopped.', ['Group 1: machine "audit" is stopped']],
+  );
+});

@@ -29,3 +29,11 @@ test("an idempotency key needs no right, but hides no operator's command, and is
   assert.deepEqual(permissionsOf("notes@1k", ["", { replaceRoom: "ann", record: null, overwrites: true }]), ADMIN);
   assert.deepEqual(permissionsOf("kv@1k", []), ADMIN);
 });
+
+test("only administrators read around a stop, list the stops, and resume a machine", () => {
+  const read = { ...ROUTE, kind: "read", level: "stale", minRevision: 0, query: BYTES } as const;
+  for (const machine of ["notes@stopped", "quorate.stops"])
+    assert.deepEqual(framePermissions({ ...read, machine }), ADMIN);
+  for (const topic of ["machine-resume", "machine-stopped-query"])
+    assert.deepEqual(framePermissions({ kind: "node-request", id: 1, topic, content: BYTES }), ADMIN);
+});

@@ -5,6 +5,7 @@ import { aboutOf, queryCode } from "@quorate/cluster";
 import { type CallOptions, refusedError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { MachineReader, type Quorate, UntypedRooms } from "@quorate/sdk";
+import { noteStopOnce } from "../shared/note-stop.ts";
 import { findKeyedMachines } from "./key-versions.ts";
 
 /** The rooms of one name. */
@@ -34,7 +35,7 @@ export async function findRooms(quorate: Quorate, name: string, options: CallOpt
     (await listDeployedRooms(quorate, options)).includes(name) &&
     (await findKeyedMachines(quorate, options).catch(orNull("DENIED")))?.includes(name) !== true;
   if (!isDeployed) await requireKeyed(quorate, name, options);
-  const all = new UntypedRooms(quorate.client, isDeployed ? APP_MACHINE : name);
+  const all = new UntypedRooms(quorate.client, isDeployed ? APP_MACHINE : name, noteStopOnce());
   const { rooms } = all;
   if (!isDeployed)
     return {

@@ -15,7 +15,7 @@ const TIMEOUT_MS = 1_500;
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
 
 /**
- * Adds the command `quorate status`, which prints one line per node. It fails if no node leads.
+ * Adds the command `quorate status`, which prints one line per node. It fails if no node leads, or if a machine is stopped.
  */
 export function addStatus(program: Command, withCommon: (command: Command) => Command): void {
   withCommon(program.command("status")).action(async (options: CommonOptions) => {
@@ -43,6 +43,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...failuresIn(answers),
         ...differencesIn(answers),
         ...haltsIn(answers),
+        ...linesIn(answers, "stopProblems"),
         ...(haltedStores === null ? [] : describeHaltedStores(haltedStores)),
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
@@ -66,7 +67,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
     }
     requireOneCluster(answers);
     const why = explainMissingLeader(answers);
-    if (why === "") return;
+    if (why === "") return requireRunningMachines(answers);
     if (answers.some(({ oldData }) => oldData !== undefined)) await printOldDataAdvice(options);
     throw new QuorateError("NO_LEADER", why, { outcome: "not-applied" });
   });
@@ -110,6 +111,20 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
   throw new QuorateError("NO_REPLICA", `no node answered. ${tried}. Start a cluster with: quorate up`, {
     outcome: "not-applied",
   });
+}
+
+function requireRunningMachines(answers: readonly NodeAnswer[]): void {
+  const names = linesIn(answers, "stoppedMachines").map((name) => `"${name}"`);
+  if (names.length === 0) return;
+  const subject = names.length === 1 ? `machine ${names[0]} is` : `the machines ${names.join(", ")} are`;
+  throw new QuorateError("MACHINE_STOPPED", `${subject} stopped. Keys, locks and the other machines go on`, {
+    outcome: "not-applied",
+  });
+}
+
+/** Returns the lines of a field of all nodes, without duplicates. */
+function linesIn(answers: readonly NodeAnswer[], field: string): readonly string[] {
+  return [...new Set(answers.flatMap((answer) => String(answer[field] ?? "").split("\n")))].filter(Boolean);
 }
 
 function roleOf(answer: NodeAnswer): string {

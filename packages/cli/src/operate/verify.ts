@@ -4,9 +4,10 @@ import { APP_MACHINE, RESULT_ROWS, splitRoomKey } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
 import { type CatalogState, catalogMachine } from "@quorate/catalog";
 import { retryWithin, routerOf } from "@quorate/client";
-import { addReports, isBuiltInMachine, listEffects, untilRepaired } from "@quorate/cluster";
+import { addReports, isBuiltInMachine, listEffects, surveyStops, untilRepaired } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { EFFECTS_MACHINE } from "@quorate/keyed";
+import { describeGroupStop, type GroupStop } from "@quorate/machine";
 import { showNote } from "@quorate/placement";
 import { KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { checkStoredTenant, inUsersWords, type Quorate, TABLE_KEYSPACES, UntypedRooms } from "@quorate/sdk";
@@ -19,6 +20,7 @@ const HELP = `
 Use it to test a restored backup. It reads the key-value store, the locks, each keyspace with its tenants, all
 rooms and actors, and the pending effects. A machine that is not keyed has no count: the main group answers only
 if it has loaded its state. It also compares the indexes of tables with their records, and fails with the differences.
+It reads stopped machines too, and then fails.
 The command writes no data, and takes as long as an export. --timeout limits each read.`;
 
 const ALL = { prefix: "" };
@@ -41,14 +43,17 @@ export function addVerify(program: Command, withCommon: (command: Command) => Co
   withCommon(program.command("verify"))
     .addHelpText("after", HELP)
     .action(async (options: CommonOptions) => {
-      const { groups, data, differences } = await withCluster(options, (quorate) =>
+      const { groups, data, differences, stops } = await withCluster(options, (quorate) =>
         verify(quorate, timeoutOf(options)),
       );
       if (differences > 0) {
         process.exitCode = 1;
         printMessage(`differences in tables: ${differences}. To mend their indexes, run: quorate table repair TABLE`);
       }
-      if (options.json) return printJson({ groups, data, ...(differences > 0 && { differences }) });
+      if (stops.length > 0) process.exitCode = 1;
+      for (const stop of stops) printMessage(describeGroupStop(stop));
+      const problems = { ...(differences > 0 && { differences }), ...(stops.length > 0 && { stops }) };
+      if (options.json) return printJson({ groups, data, ...problems });
       printTable(
         ["data", "name", "count"],
         data.map(({ kind, name, count }) => [kind, name || "-", count ?? "-"]),
@@ -60,7 +65,7 @@ export function addVerify(program: Command, withCommon: (command: Command) => Co
 async function verify(
   quorate: Quorate,
   limit: Limit,
-): Promise<{ groups: number; data: readonly Finding[]; differences: number }> {
+): Promise<{ groups: number; data: readonly Finding[]; differences: number; stops: readonly GroupStop[] }> {
   const catalog = await quorate.machine(catalogMachine).read(null, limit);
   const groups = Array.from({ length: 1 + catalog.groups.length }, (_, index) => MAIN_GROUP + index);
   await requireAnswers(quorate, groups, limit);
@@ -75,7 +80,9 @@ async function verify(
         printMessage(text);
       }
   }
-  return { groups: groups.length, data, differences };
+  const { stops, failures } = await surveyStops(quorate, groups, limit);
+  for (const failure of failures.values()) throw failure;
+  return { groups: groups.length, data, differences, stops };
 }
 
 /** A scan alone would miss a group that owns no range, and name only the first one that fails. */
@@ -116,7 +123,11 @@ async function* readAll(quorate: Quorate, catalog: CatalogState, limit: Limit): 
   for (const name of [...inForce].filter((each) => !isBuiltInMachine(each)).sort()) {
     if (name === APP_MACHINE) yield* await countDeployedRooms(quorate, limit);
     else if (!keyed.has(name)) yield { kind: "machine", name, count: null };
-    else yield { kind: "rooms", name, count: await countOf(new UntypedRooms(quorate.client, name).records("", limit)) };
+    else {
+      // The stops are reported at the end.
+      const rooms = new UntypedRooms(quorate.client, name, () => undefined);
+      yield { kind: "rooms", name, count: await countOf(rooms.records("", limit)) };
+    }
   }
   if (!inForce.has(EFFECTS_MACHINE)) return;
   let count = 0;

@@ -92,6 +92,10 @@ export interface ReplicaReport {
   readonly stoppedTimers?: number;
   /** One line for each machine with such timers. */
   readonly timerProblems?: string;
+  /** The machines that are stopped in the groups of this node, because their replicas differ, one line for each. Missing if there is none. */
+  readonly stoppedMachines?: string;
+  /** One line for each such stop in the groups that this node leads, and one if its own replicas differ from their peers. */
+  readonly stopProblems?: string;
   /** The nodes that this node waits for while the cluster is being formed, separated by spaces. */
   readonly missing: string;
   /** Number of unreadable places that this process has found in the data folder, including repaired ones. */

@@ -23,6 +23,11 @@ export interface ReducerState {
   readonly state: unknown;
 }
 
+/** The image of a hand-written machine at one revision. */
+export interface MachineImage extends Omit<ReducerState, "state"> {
+  readonly chunks: readonly Uint8Array[];
+}
+
 /** After these errors, another node would say the same. */
 const FINAL_CODES: readonly Code[] = ["BAD_OPTION", "ABORTED", "DENIED", "TOO_LARGE", "MACHINE_FAULT"];
 
@@ -72,11 +77,24 @@ export class MachineReader {
   async readState(description: MachineDescription, bytesMax: number = Infinity): Promise<ReducerState> {
     const request = await this.#createRequest(description.machine);
     try {
-      return await this.#onAnyNode((endpoint) => this.#download(endpoint, request, bytesMax));
+      return await this.#onAnyNode(async (endpoint) => {
+        const restore = restoreTimedState();
+        const origin = await this.#download(endpoint, request, bytesMax, (chunk) => restore.push(chunk));
+        return { ...origin, state: restore.end().state };
+      });
     } catch (error) {
       if (error instanceof QuorateError && error.reason === "needs-admin") return this.#watchOnce(description);
       throw error;
     }
+  }
+
+  async readImage({ machine }: MachineDescription): Promise<MachineImage> {
+    const request = await this.#createRequest(machine);
+    return this.#onAnyNode(async (endpoint) => {
+      const chunks: Uint8Array[] = [];
+      const origin = await this.#download(endpoint, request, Infinity, (chunk) => chunks.push(chunk));
+      return { ...origin, chunks: chunks.filter(({ length }) => length > 0) };
+    });
   }
 
   /**
@@ -101,9 +119,13 @@ export class MachineReader {
     return machineCodecs.descriptions.decode(bytes);
   }
 
-  async #download(endpoint: string, request: MachineRequest, bytesMax: number): Promise<ReducerState> {
+  async #download(
+    endpoint: string,
+    request: MachineRequest,
+    bytesMax: number,
+    push: (chunk: Uint8Array) => void,
+  ): Promise<Omit<ReducerState, "state">> {
     const { machine } = request;
-    const restore = restoreTimedState();
     for (let cursor = 0, bytes = 0; ;) {
       const piece = machineCodecs.piece.decode(await this.#ask(endpoint, MACHINE_TOPICS.state, { ...request, cursor }));
       bytes += piece.bytes.length;
@@ -111,10 +133,9 @@ export class MachineReader {
         const message = `the state of machine "${machine}" has more than ${bytesMax} bytes. Ask it a query, or use: quorate machine export`;
         throw new QuorateError("TOO_LARGE", message, { outcome: "not-applied", detail: { machine } });
       }
-      restore.push(piece.bytes);
+      push(piece.bytes);
       ({ cursor } = piece);
-      if (cursor === 0)
-        return { machine, version: piece.version, revision: piece.revision, state: restore.end().state };
+      if (cursor === 0) return { machine, version: piece.version, revision: piece.revision };
     }
   }
 

@@ -37,7 +37,7 @@ export interface MachineDescription {
   readonly answersQueries: boolean;
 }
 
-/** A piece of the image of a reducer. */
+/** A piece of the image of a machine. */
 export interface StatePiece {
   readonly version: number;
   readonly revision: number;

@@ -82,6 +82,10 @@ function samplesBy(label: string, values: Iterable<readonly [string | number, nu
   return [...values].map(([name, value]) => ({ labels: { [label]: name }, value }));
 }
 
+function listReplicaStates({ replica, keyedReplicas }: MetricSources): readonly ReplicaState[] {
+  return replica === null ? keyedReplicas : [replica.state(), ...keyedReplicas];
+}
+
 /** Leaves out removed nodes, whose last values would keep alerts firing. */
 function samplesByPeer(
   isMember: MetricSources["isMember"],
@@ -231,6 +235,21 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Deployed rooms whose timer has failed on this node in the last 150 s, and has not succeeded here since.",
     read: ({ app }) => singleSample(app.failingTimers),
+  },
+  {
+    name: "quorate_machine_stopped",
+    type: "gauge",
+    help: "1 for each state machine that a group of this node has stopped because its replicas differ, by machine, group and cause.",
+    read: (sources) =>
+      listReplicaStates(sources).flatMap(({ group, stops = [] }) =>
+        stops.map(({ machine, cause }) => ({ labels: { machine, group, cause }, value: 1 })),
+      ),
+  },
+  {
+    name: "quorate_replicas_in_doubt",
+    type: "gauge",
+    help: "Replicas on this node whose state of a machine differs from another one. They take no checkpoints, so their logs grow.",
+    read: (sources) => singleSample(listReplicaStates(sources).filter(({ isInDoubt }) => isInDoubt === true).length),
   },
   {
     name: "quorate_timers_stopped",

@@ -2,10 +2,18 @@ import { APP_MACHINE, CODE_MACHINE, codeCodecs } from "@quorate/app";
 import { sameBytes } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { type ClientFrame, LAST_RAISE_TOPIC, LOCATE_TOPIC, locateCodecs, REVISION_QUERY } from "@quorate/client";
+import { STOPS_ADDRESS } from "@quorate/cluster";
 import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvCodecs, NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { COMMIT_ADDRESS, commitRequests, EFFECTS_MACHINE, RANGES_MACHINE, turnRequests } from "@quorate/keyed";
-import { DATE_MACHINE, isIdempotentAddress, machineNameOf, plainCommandOf, SESSION_MACHINE } from "@quorate/machine";
+import {
+  DATE_MACHINE,
+  isIdempotentAddress,
+  machineNameOf,
+  machineOfStoppedAddress,
+  plainCommandOf,
+  SESSION_MACHINE,
+} from "@quorate/machine";
 import {
   CHECK_PASS_TOPIC,
   DATE_TOPIC,
@@ -94,6 +102,7 @@ const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<
     },
   ],
   [RANGES_MACHINE, ADMIN_ONLY],
+  [STOPS_ADDRESS, ADMIN_ONLY],
   [DATE_MACHINE, ADMIN_ONLY],
   [EFFECTS_MACHINE, ADMIN_ONLY],
   [
@@ -118,6 +127,7 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
     case "call":
       return machinePermissions(frame.machine, "command", frame.command);
     case "read":
+      if (machineOfStoppedAddress(frame.machine) !== null) return ADMIN;
       return machinePermissions(frame.machine, "query", frame.query);
     case "watch":
       return machinePermissions(frame.machine, "watch", frame.request);

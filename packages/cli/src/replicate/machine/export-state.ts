@@ -1,7 +1,7 @@
 import { type PersistentMap, QuorateError } from "@quorate/base";
 import { escapeControls, machineJson } from "@quorate/io";
 import type { ExtendedDefinition } from "@quorate/machine";
-import type { ReducerState } from "@quorate/sdk";
+import type { MachineImage, ReducerState } from "@quorate/sdk";
 import { loadMachines } from "../../shared/load-machines.ts";
 import { writeLines } from "../../shared/write-lines.ts";
 
@@ -11,14 +11,26 @@ export interface ExportSummary extends Omit<ReducerState, "state"> {
 }
 
 /**
- * Writes a line for the state without the entries of its maps, and then one for each entry.
+ * Writes a line for the state without the entries of its maps, and then one for each entry. An image has a line for
+ * its origin, and then one for each chunk.
  *
  * @param read - called once the file has been created, so that a wrong path fails at once.
  */
-export async function exportState(file: string, read: () => Promise<ReducerState>): Promise<ExportSummary> {
+export async function exportState(
+  file: string,
+  read: () => Promise<ReducerState | MachineImage>,
+): Promise<ExportSummary> {
   let summary: ExportSummary;
   async function* lines(): AsyncGenerator<string> {
-    const { state, ...origin } = await read();
+    const found = await read();
+    if ("chunks" in found) {
+      const { chunks, ...imageOrigin } = found;
+      summary = { ...imageOrigin, entries: 0 };
+      yield escapeControls(JSON.stringify(imageOrigin));
+      for (const chunk of chunks) yield JSON.stringify({ chunk: machineJson(chunk) });
+      return;
+    }
+    const { state, ...origin } = found;
     const maps: PersistentMap[] = [];
     const outline = machineJson(state, (map) => maps.push(map) - 1);
     summary = { ...origin, entries: maps.reduce((sum, { size }) => sum + size, 0) };

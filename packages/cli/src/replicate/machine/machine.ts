@@ -3,9 +3,19 @@ import type { Command } from "commander";
 import { cborWithMaps, QuorateError } from "@quorate/base";
 import { machineJson, showMachineValue } from "@quorate/io";
 import { type MachineDefinition, type Shape } from "@quorate/machine";
-import { type MachineClient, machineClient, type MachineDescription, MachineReader, type Quorate } from "@quorate/sdk";
+import {
+  type MachineClient,
+  machineClient,
+  type MachineDescription,
+  MachineReader,
+  type MachineImage,
+  type Quorate,
+  readingStopped,
+  type ReducerState,
+} from "@quorate/sdk";
+import { noteStop, noteStopOnce } from "../../shared/note-stop.ts";
 import { type CommonOptions, parsePath, timeoutOf, wholeNumber, withCluster } from "../../shared/options.ts";
-import { print, printJson, printMessage, printTable } from "../../shared/output.ts";
+import { print, printJson, printMessage } from "../../shared/output.ts";
 import { parseMessage } from "./parse-message.ts";
 
 interface CallOptions extends CommonOptions {
@@ -36,7 +46,9 @@ export function addMachine(program: Command, withCommon: (command: Command) => C
   const group = program.command("machine").addHelpText("after", HELP);
   const add = (usage: string, description: string): Command =>
     withCommon(group.command(usage).description(description));
-  add("list", "list the state machines of the application, with their commands and queries").action(list);
+  add("list", "list the state machines of the application, whether they run, and their commands and queries").action(
+    list,
+  );
   add("read <machine> [query] [argument]", "print the answer to a query, or without one the whole state").action(read);
   add("call <machine> <command> [argument]", "send a command, and print its result")
     .option("--idempotency-key <key>", "apply the command only once, however often it is sent with this key")
@@ -49,6 +61,9 @@ export function addMachine(program: Command, withCommon: (command: Command) => C
     .option("--after <revision>", "begin after this revision", wholeNumber(0, Number.MAX_SAFE_INTEGER), 0)
     .option("--limit <count>", "print at most this many commands", wholeNumber(1, Number.MAX_SAFE_INTEGER))
     .action(log);
+  add("resume <machine>", "let a machine run again that was stopped because its replicas differ")
+    .option("--accept-loss", "also if no replica has the acknowledged state, which is then LOST", false)
+    .action(resume);
 }
 
 /** A machine that is not keyed, in a cluster. */
@@ -76,7 +91,7 @@ function withMachine<T>(
 
 function requireReducer({ machine, kind }: MachineDescription): void {
   if (kind === "reducer") return;
-  const message = `machine "${machine}" is hand-written, so only its own code knows its encodings. Use q.machine(…) in a program`;
+  const message = `machine "${machine}" is hand-written, so only its own code knows its encodings. Use q.machine(…) in a program, or write its image to a file: quorate machine export ${machine} FILE`;
   throw new QuorateError("BAD_OPTION", message, { outcome: "not-applied", detail: { machine } });
 }
 
@@ -84,23 +99,27 @@ function requireReducer({ machine, kind }: MachineDescription): void {
 function clientOf({ quorate, description }: Target): MachineClient<Shape> {
   const any = cborWithMaps((value) => value);
   const codecs = { command: any, result: any, query: any, answer: any, watch: any, event: any };
-  return machineClient(quorate.client, { name: description.machine, version: 1, codecs } as MachineDefinition<Shape>);
+  return machineClient(readingStopped(quorate.client, noteStopOnce()), {
+    name: description.machine,
+    version: 1,
+    codecs,
+  } as MachineDefinition<Shape>);
 }
 
 async function list(options: CommonOptions): Promise<void> {
-  const machines = await withCluster(options, ({ client }) => new MachineReader(client, timeoutOf(options)).list());
-  if (options.json) return machines.forEach((each) => printJson({ ...each, answersQueries: undefined }));
-  if (machines.length === 0) return printMessage("the nodes have no machines of yours. Start them with --machine FILE");
-  printTable(
-    ["machine", "kind", "version", "commands", "queries"],
-    machines.map(({ machine, kind, version, commands, queries }) => [
-      machine,
-      kind,
-      version || "-",
-      commands.join(",") || "-",
-      queries.join(",") || "-",
-    ]),
-  );
+  const { listMachines } = await import("./stops.ts");
+  await listMachines(options);
+}
+
+async function resume(machine: string, options: CommonOptions & { readonly acceptLoss: boolean }): Promise<void> {
+  const { resumeAndReport } = await import("./stops.ts");
+  await resumeAndReport(machine, options);
+}
+
+/** A download does not say whether its machine is stopped. */
+async function noteIfStopped({ quorate, description }: Target, options: CommonOptions): Promise<void> {
+  const { isStopped } = await import("./stops.ts");
+  if (await isStopped(quorate, description.machine, timeoutOf(options))) noteStop(description.machine);
 }
 
 async function read(
@@ -117,6 +136,7 @@ async function read(
       return printValue({}, "answer", await clientOf(target).read(query, timeoutOf(options)), options);
     }
     const { state, ...origin } = await reader.readState(description, PRINTED_BYTES_MAX);
+    await noteIfStopped(target, options);
     printValue(origin, "state", state, options);
   });
 }
@@ -139,9 +159,13 @@ async function exportTo(machine: string, file: string, options: ExportOptions): 
       outcome: "not-applied",
     });
   const { exportState, readBackup } = await import("./export-state.ts");
-  const readCluster = ({ reader, description }: Target): ReturnType<typeof readBackup> => {
-    requireReducer(description);
-    return reader.readState(description);
+  const readCluster = async (target: Target): Promise<ReducerState | MachineImage> => {
+    const { reader, description } = target;
+    const found = await (description.kind === "reducer"
+      ? reader.readState(description)
+      : reader.readImage(description));
+    await noteIfStopped(target, options);
+    return found;
   };
   const summary = await exportState(parsePath(file), () =>
     backup === undefined
