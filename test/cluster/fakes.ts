@@ -16,6 +16,7 @@ import {
 import { DATE_MACHINE, dateMachine, machineNameOf, refusedError } from "@quorate/machine";
 import { MAJORITY } from "@quorate/paxos";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
+import { stopCodecs, STOPS_ADDRESS } from "../../packages/cluster/src/stops/messages.ts";
 import { healthReportCodec, NO_MEMBERSHIP, TOPICS } from "@quorate/placement";
 import { DISK_TOPIC, diskCodecs, type DiskReport } from "../../packages/cluster/src/groups/disk-survey.ts";
 import { Bugs } from "../../packages/cluster/src/runtime/bugs.ts";
@@ -111,6 +112,7 @@ const QUERIES = {
   ],
   [KEYSPACE_MACHINE]: [kv.query.decode, (page) => kv.answer.encode({ kind: "range", count: 0, next: "", ...page })],
   [catalogMachine.name]: [() => ({ kind: "catalog" }), catalogMachine.codecs.answer.encode],
+  [STOPS_ADDRESS]: [() => ({ kind: "stops" }), (stops = []) => stopCodecs.report.encode({ leader: 1, stops })],
 };
 
 /**

@@ -365,6 +365,7 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
     "runtime",
     "health",
     "groups",
+    "stops",
     "standby",
     "dates",
     "deploys",
