@@ -48,6 +48,7 @@ import {
   refuseOptionsInTransaction,
 } from "./misplaced-options.ts";
 import { addNamedMethods, takesNoQuery } from "./named-methods.ts";
+import { explainNewQuery } from "./new-queries.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 import { misuse } from "./transactions/arguments.ts";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
@@ -243,13 +244,14 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
 
 async function* watchRoomQuery<State, Command, Result, Query, Answer>(
   caller: Caller,
-  { name, codecs }: RoomsDefinition<State, Command, Result, Query, Answer>,
+  definition: RoomsDefinition<State, Command, Result, Query, Answer>,
   key: string,
   query: Query,
   options: CallOptions | undefined,
 ): AsyncGenerator<Answer, void> {
+  const { name, codecs } = definition;
   const read = prepare(name, "query", () => codecs.query.encode({ kind: "ask", key, query }));
-  for await (const bytes of watchAnswers(caller, name, { read, prefix: key }, options)) {
+  for await (const bytes of watchAnswers(caller, definition, { read, prefix: key }, options)) {
     const reply = codecs.answer.decode(bytes);
     yield reply.answer;
   }
@@ -279,7 +281,11 @@ function viewRoom<State, Command, Result, Query, Answer>(
   const { name, codecs } = withAllQueries(definition);
   const peek = async (query: Query, options: ReadOptions): Promise<{ value: Answer; checks: ReadCheck[] }> => {
     const encoded = prepare(name, "query", () => codecs.query.encode({ kind: "peek", key, query }));
-    const { bytes, revision } = await reader().read(name, encoded, options);
+    const { bytes, revision } = await reader()
+      .read(name, encoded, options)
+      .catch((error: unknown) => {
+        throw explainNewQuery(error, definition, encoded);
+      });
     const reply = codecs.answer.decode(bytes);
     if (reply.kind !== "peek") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
     return { value: reply.answer, checks: [{ span: spanOfRoom(key), keys: reply.isStored ? 1 : 0, revision }] };

@@ -17,6 +17,7 @@ import {
 } from "@quorate/machine";
 import { CALL_MARKS, READ_MARKS, refuseMisplacedOptions, WAIT_MARKS } from "./misplaced-options.ts";
 import { addNamedMethods, takesNoQuery } from "./named-methods.ts";
+import { explainNewQuery } from "./new-queries.ts";
 import { WATCH_QUERY, watchAnswers, type WatchesQueries } from "./watch-query.ts";
 import { encodeWithKey, explainOldLog } from "./idempotent-call.ts";
 
@@ -112,12 +113,12 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
     async read(query: S["query"] = null, options?: ReadOptions) {
       argument.refuseSurplus("read", READ_PARAMETERS, arguments);
       refuseMisplacedOptions("read(", query, options, READ_MARKS, takesNoQuery(definition));
-      const reply = await caller.read(
-        name,
-        prepare(name, "query", () => codecs.query.encode(query)),
-        options === undefined ? {} : options,
-      );
-      return codecs.answer.decode(reply.bytes);
+      const bytes = prepare(name, "query", () => codecs.query.encode(query));
+      try {
+        return codecs.answer.decode((await caller.read(name, bytes, options === undefined ? {} : options)).bytes);
+      } catch (error) {
+        throw explainNewQuery(error, definition, bytes);
+      }
     },
     async *watch(request = null, options = {}) {
       argument.refuseSurplus("watch", ["request", "options"], arguments);
@@ -134,7 +135,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
   if (!isKeyed && hasImmutableStates(definition)) {
     client[WATCH_QUERY] = async function* (query, options) {
       const read = prepare(name, "query", () => codecs.query.encode(query));
-      for await (const bytes of watchAnswers(caller, name, { read }, options)) yield codecs.answer.decode(bytes);
+      for await (const bytes of watchAnswers(caller, definition, { read }, options)) yield codecs.answer.decode(bytes);
     };
     addNamedMethods(client, definition);
   }

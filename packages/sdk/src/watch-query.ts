@@ -8,6 +8,7 @@ import {
   type ReplyTo,
 } from "@quorate/machine";
 import { refuseMisplacedOptions, WAIT_MARKS } from "./misplaced-options.ts";
+import { explainNewQuery, type QueriedMachine } from "./new-queries.ts";
 
 /** The method behind `watchQuery`. */
 export const WATCH_QUERY: unique symbol = Symbol.for("quorate.watchQuery");
@@ -75,16 +76,20 @@ export function watchQuery(target: unknown, query?: unknown, options?: CallOptio
 /** Yields the encoded answers, without repetitions. */
 export async function* watchAnswers(
   caller: Caller,
-  machine: string,
+  definition: QueriedMachine,
   request: QueryWatchRequest,
   options: CallOptions | undefined,
 ): AsyncGenerator<Uint8Array, void> {
   const encoded = encodeCbor(request);
   let last: Uint8Array | null = null;
-  for await (const { bytes } of caller.watch(machine, () => encoded, { ...options, newestOnly: true })) {
-    if (last !== null && sameBytes(last, bytes)) continue;
-    last = bytes;
-    // A copy, because the reader may change the byte arrays of its answer.
-    yield new Uint8Array(bytes);
+  try {
+    for await (const { bytes } of caller.watch(definition.name, () => encoded, { ...options, newestOnly: true })) {
+      if (last !== null && sameBytes(last, bytes)) continue;
+      last = bytes;
+      // A copy, because the reader may change the byte arrays of its answer.
+      yield new Uint8Array(bytes);
+    }
+  } catch (error) {
+    throw explainNewQuery(error, definition, request.read);
   }
 }

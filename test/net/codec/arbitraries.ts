@@ -154,6 +154,21 @@ export const peerMessages: Readonly<Record<PeerMessage["kind"], fc.Arbitrary<Pee
       record({ machine: fc.string(), cause: fc.constantFrom("replicas", "node-js", "replay"), revisionFrom: natural }),
     ),
   }),
+  "opinion-wanted": record({
+    kind: of("opinion-wanted"),
+    ballot: natural,
+    number: natural,
+    logTimeMs: natural,
+    dateMs: natural,
+    commands: fc.array(record({ machine: fc.string(), command: fc.uint8Array() })),
+  }),
+  opinion: record({
+    kind: of("opinion"),
+    ballot: natural,
+    number: natural,
+    release: fc.array(record({ name: fc.string(), versionMax: natural })),
+    rejected: fc.array(natural),
+  }),
   "details-wanted": record({ kind: of("details-wanted"), slot: natural, machine: fc.string(), from: natural }),
   details: record({
     kind: of("details"),

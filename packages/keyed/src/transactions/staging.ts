@@ -136,8 +136,10 @@ export class Staging {
     const decoded = beginCommand(this.#step, active, this.#request, part.command);
     if (decoded === null) throw new SkippedPart();
     if ("reason" in decoded) {
-      this.#addOutput(active, "BAD_COMMAND");
-      throw new Aborted({ cause: "BAD_COMMAND", part: part.index, reason: "", thrown: decoded.reason });
+      const cause = decoded.needsUpgrade === true ? "NOT_ACTIVE" : "BAD_COMMAND";
+      this.#addOutput(active, cause);
+      if (cause === "NOT_ACTIVE") throw this.#aborted(cause, decoded.reason);
+      throw new Aborted({ cause, part: part.index, reason: "", thrown: decoded.reason });
     }
     if (!this.#positionsDecide || decoded.position === null || !machines.owns(decoded.position)) {
       const spans = sharding!.spansOfCommand(decoded.command);

@@ -105,6 +105,10 @@ export class MessageRouter {
       case "digest":
         replica.receiveDigest(from, message);
         break;
+      case "opinion-wanted":
+      case "opinion":
+        replica.receiveReviewMessage(from, message);
+        break;
       case "progress":
       case "audit":
       case "standing":

@@ -12,6 +12,7 @@ import type { LogClock } from "./context/log-clock.ts";
 import type { OutputDispatcher } from "./engine/output-dispatcher.ts";
 import type { PendingRequests } from "./requests/pending-requests.ts";
 import type { Reads } from "./requests/reads.ts";
+import type { Reviews } from "./requests/reviews.ts";
 import type { EntrySupplier } from "./entry-supplier.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
 import type { Upgrades } from "./apply/upgrades.ts";
@@ -32,6 +33,7 @@ export interface RoundParts {
   readonly engine: Engine;
   readonly view: EngineView;
   readonly batcher: Batcher;
+  readonly reviews: Reviews;
   readonly requests: PendingRequests;
   readonly reads: Reads;
   readonly dispatcher: OutputDispatcher;
@@ -217,7 +219,8 @@ export class EngineRounds {
     } finally {
       this.isApplying = false;
     }
-    const tookMs = Math.max(0, context.clock.nowMs() - beganMs - (audits.spentMs - auditMsBefore));
+    const stepMs = Math.max(0, context.clock.nowMs() - beganMs - (audits.spentMs - auditMsBefore));
+    const tookMs = stepMs + this.#parts.reviews.takeSpentMs();
     applier.msSinceCheckpoint += tookMs;
     applier.msSinceStart += tookMs;
     if (batcher.gate.applyTimes.hasApplied) batcher.gate.applyTimes.learn(tookMs);

@@ -46,6 +46,7 @@ import { closed, noLeader, refusalAfter, requestRefused } from "../errors.ts";
 import type { LeaseHolder } from "../store/backup-pins.ts";
 import type { GroupStore } from "../store/group-store.ts";
 import type { FaultMessage } from "../transport/fault-messages.ts";
+import type { ReviewMessage } from "../transport/review-messages.ts";
 import type { DigestReport, LeadershipNotice, SnapshotChunk } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Replica, ReplicaState, ReplicaStatus } from "./replica.ts";
@@ -348,6 +349,10 @@ export class GroupReplica implements Replica {
 
   receiveFaultMessage(from: Sender, message: FaultMessage): void {
     this.#parts.inbox.add(() => this.#parts.repair.receive(from, message));
+  }
+
+  receiveReviewMessage(from: Sender, message: ReviewMessage): void {
+    this.#parts.inbox.add(() => this.#parts.reviews.receive(from, message));
   }
 
   /** Passes the engine to `call` in the next turn, before any message that has arrived by then. */

@@ -30,6 +30,7 @@ import { MemoryPause } from "./memory-pause.ts";
 import { OutputDispatcher } from "./engine/output-dispatcher.ts";
 import { PendingRequests } from "./requests/pending-requests.ts";
 import { Reads } from "./requests/reads.ts";
+import { Reviews } from "./requests/reviews.ts";
 import { EntrySupplier } from "./entry-supplier.ts";
 import { FirstCopy } from "./first-copy.ts";
 import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts";
@@ -47,6 +48,7 @@ export interface ReplicaParts {
   readonly admission: Admission;
   readonly requests: PendingRequests;
   readonly batcher: Batcher;
+  readonly reviews: Reviews;
   readonly rounds: EngineRounds;
   readonly dispatcher: OutputDispatcher;
   readonly applier: Applier;
@@ -112,6 +114,8 @@ export function createReplicaParts(
   const batcher = new Batcher(limits, context.clock, audits.plan, () =>
     applier.composite.needsDates === true ? Math.max(0, Math.floor(context.clock.wallMs())) : undefined,
   );
+  const reviews = new Reviews(context, view, applier);
+  batcher.reviews = reviews;
   const reads = createReads(context, view, applier, () => parts);
   const upgrades = createUpgrades(context, view, applier, () => parts);
   const snapshotRequests = new SnapshotRequests(context);
@@ -124,7 +128,7 @@ export function createReplicaParts(
   const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wakeForSlot);
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
-  const requestParts = { inbox, batcher, requests, reads, watches };
+  const requestParts = { inbox, batcher, reviews, requests, reads, watches };
   const shared = { context, engine, view, ...requestParts, dispatcher, applier, health: new Health() };
   const digestExchange = new DigestExchange(context, view, applier);
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };

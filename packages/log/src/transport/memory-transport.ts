@@ -66,6 +66,8 @@ function approximateBytesOf(message: PeerMessage): number {
     case "snapshot-chunk":
     case "relay":
       return MESSAGE_HEAD_BYTES + message.bytes.length;
+    case "opinion-wanted":
+      return message.commands.reduce((bytes, { command }) => bytes + command.length, MESSAGE_HEAD_BYTES);
     default:
       return MESSAGE_HEAD_BYTES;
   }

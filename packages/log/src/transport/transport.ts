@@ -2,6 +2,7 @@ import type { SupportedMachine } from "@quorate/machine";
 import type { Ballot, Message, Sender } from "@quorate/paxos";
 import type { Shortage } from "../shortage.ts";
 import type { FaultMessage } from "./fault-messages.ts";
+import type { ReviewMessage } from "./review-messages.ts";
 
 /**
  * One chunk of a snapshot, for a peer or a client. A chunk without bytes only offers the snapshot
@@ -268,6 +269,7 @@ export type PeerMessage =
   | NodeHeartbeat
   | IdleTimesReport
   | Relay
+  | ReviewMessage
   | FaultMessage;
 
 /**

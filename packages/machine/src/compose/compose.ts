@@ -27,6 +27,8 @@ import {
   composeSettings,
   type ComposeSettings,
 } from "../step/compose-options.ts";
+import { BatchReviewer } from "../step/review.ts";
+import { belongsToApplication } from "../stops/stop-table.ts";
 import { Step } from "../step/step.ts";
 import { activate, notifyOfLoss } from "./activations.ts";
 import { compositeImage, compositeRestore, createFaultReportingImage, type LogPosition } from "./composite-image.ts";
@@ -117,6 +119,7 @@ class ComposedMachine implements Composite {
   auditedChanges = 0;
   commandRevision = 0;
   readonly limits: Readonly<Record<string, number>>;
+  readonly reviewer: BatchReviewer | null;
   readonly #definitions: readonly MachineDefinition<Shape>[];
   /** Whether the application has any. Those of Quorate read no clock. */
   readonly #hasReducers: boolean;
@@ -139,6 +142,8 @@ class ComposedMachine implements Composite {
     this.#hasReducers = definitions.some((each) => "reducer" in each && !each.name.startsWith("quorate."));
     this.#settings = settings;
     this.#step = new Step(this, machines, settings);
+    const reviewed = definitions.filter(({ name }) => belongsToApplication(name));
+    this.reviewer = reviewed.length === 0 ? null : new BatchReviewer(reviewed, machines, this.#step.calls);
     this.#table = machines.table;
     this.limits = namedLimits([{ name: SESSION_MACHINE, limits: machines.table.limits }, ...definitions]);
     this.#activeMachines = machines;
@@ -189,7 +194,7 @@ class ComposedMachine implements Composite {
   }
 
   step(batch: Uint8Array, reply: OnReply, place: BatchPlace = NOWHERE): void {
-    const { logTimeMs, dateMs, commands, activations } = decodeBatch(batch);
+    const { logTimeMs, dateMs, commands, activations, review } = decodeBatch(batch);
     this.logTimeMs = nextLogTimeMs(this.logTimeMs, logTimeMs);
     if (activations.length === 0 && this.versions.size === 0) {
       this.#oldLog ??= this.#createOldLog(this.#table);
@@ -199,6 +204,7 @@ class ComposedMachine implements Composite {
     this.#oldLog = null;
     const revisionBefore = this.revision;
     this.#step.calls.beginBatch(place);
+    this.#step.review = this.reviewer?.findOutcome(batch, logTimeMs, commands, review) ?? null;
     const { replay, entryTime, date } = this.#activeMachines;
     entryTime.logTimeMs = this.logTimeMs;
     // The few batches that no leader has dated, such as that of a failover, need a value that all replicas know.

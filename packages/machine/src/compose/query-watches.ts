@@ -8,7 +8,7 @@
  */
 import { QuorateError, reasonOf, sameBytes } from "@quorate/base";
 import { decodeQueryWatch, type QueryWatchRequest } from "../contract/query-watch.ts";
-import { refusedRequest } from "../contract/refusals.ts";
+import { notUnderstood, refusedRequest } from "../contract/refusals.ts";
 import type { Watcher } from "../contract/state-machine.ts";
 import { needsOf } from "../reducer/room.ts";
 import { ROWS_MISSING } from "../rows/stored-rows.ts";
@@ -98,14 +98,14 @@ function isOwnRequest({ definition }: ActiveMachine, bytes: Uint8Array): boolean
   }
 }
 
-/** Avoids the words of `decodeRequest`, by which a client recognizes a node that cannot follow queries. */
+/** Avoids the words of `decodeRequest`, by which an old client recognizes a node that cannot follow queries. */
 function checkRequest(active: ActiveMachine, { read, prefix }: QueryWatchRequest): void {
   const { name, codecs, positions } = active.definition;
   let key: string;
   try {
     key = keyOf(active, codecs.query.decode(read));
   } catch (cause) {
-    throw refusedRequest(name, `the query to follow is invalid: ${reasonOf(cause)}`, cause);
+    throw notUnderstood(name, `the query to follow is invalid: ${reasonOf(cause)}`, cause);
   }
   // The rights of the client were checked only for `prefix`.
   if (positions === undefined && prefix !== undefined) throw refusedRequest(name, "it has no rooms");

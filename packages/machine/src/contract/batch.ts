@@ -42,6 +42,8 @@ export interface Batch {
   readonly commands: readonly BatchCommand[];
   /** Versions that come into force before the commands of this batch. Usually empty. */
   readonly activations: readonly Activation[];
+  /** See `reviewActivation`. Usually absent. */
+  readonly review?: Uint8Array;
 }
 
 const NOTE_MACHINE = "session";
@@ -61,6 +63,14 @@ export function findNote(batch: Uint8Array): Uint8Array | null {
 
 function isNote({ machine, image }: Activation): boolean {
   return machine === NOTE_MACHINE && image.length > 0;
+}
+
+/** No machine can have this name, because of the `@`. */
+const REVIEW_MACHINE = "@review";
+
+/** Returns the part of a batch that says which commands are invalid. Only for a log with the rule `reviewsCommands`. */
+export function reviewActivation(outcome: Uint8Array): Activation {
+  return { machine: REVIEW_MACHINE, version: 1, image: outcome };
 }
 
 /** The longest machine address (the name and the needed version), in characters. */
@@ -179,7 +189,9 @@ export function encodeBatch(
 export function decodeBatch(bytes: Uint8Array): Batch {
   const batch = decodeAll(bytes);
   if (batch.activations.length === 0) return batch;
-  return { ...batch, activations: batch.activations.filter((activation) => !isNote(activation)) };
+  const review = batch.activations.find(({ machine }) => machine === REVIEW_MACHINE);
+  const activations = batch.activations.filter((activation) => activation !== review && !isNote(activation));
+  return review === undefined ? { ...batch, activations } : { ...batch, activations, review: review.image };
 }
 
 function decodeAll(bytes: Uint8Array): Batch {

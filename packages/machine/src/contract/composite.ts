@@ -4,6 +4,7 @@ import type { BatchPlace } from "./machine-calls.ts";
 import type { LogRows, RowSums } from "../rows/row-machine.ts";
 import type { RowFiles } from "../rows/stored-rows.ts";
 import type { StateHistory } from "./capabilities.ts";
+import type { Reviewer } from "./review.ts";
 import type { Image, Restore, Watcher } from "./state-machine.ts";
 import type { MachineStops } from "./stops.ts";
 
@@ -123,6 +124,8 @@ export interface Composite {
   freezeMachines?(all: boolean): readonly FrozenMachine[];
   /** The machines of the application that the log has stopped, because their replicas differ. */
   readonly stops?: MachineStops;
+  /** Decides which commands of a batch are valid. Absent or null if the program has no machine of the application. */
+  readonly reviewer?: Reviewer | null;
   /** Whether the leader must give each batch a date (see `Batch.dateMs`). */
   readonly needsDates?: boolean;
   /** Rises whenever the state of a machine in `ComposeOptions.auditedOften` may have changed. */

@@ -97,6 +97,8 @@ const LOG_RULES = {
   requiresPairs: { since: 12 },
   /** A step fails if it sets a timer or a job to a time of the other clock. */
   refusesWrongClocks: { since: 12 },
+  /** The leader decides which commands for the application's machines are invalid, and lists them in the batch (rule 76). */
+  reviewsCommands: { since: 12 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

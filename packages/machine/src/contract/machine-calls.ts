@@ -18,7 +18,7 @@ export const CALL_KINDS = [
 export interface MachineCall {
   readonly group: number;
   readonly slot: number;
-  /** Position among the calls of the batch, from 1. A query has 0. */
+  /** Position among the calls of the batch, from 1. A query or a review has 0. */
   readonly index: number;
   readonly machine: string;
   readonly during: (typeof CALL_KINDS)[number];
@@ -80,7 +80,7 @@ export class CallFailure extends QuorateError {
   constructor(call: MachineCall, cause: unknown, where: string = "") {
     const { machine, key, request } = call;
     super(
-      isReplicaFailure(cause) ? "OUT_OF_RESOURCES" : "UPGRADE_FAILED",
+      isReplicaFailure(cause) ? "OUT_OF_RESOURCES" : call.during === "checkCommand" ? "LOG_NEWER" : "UPGRADE_FAILED",
       `${describeCall(call)} failed${where}: ${describeThrown(cause)}`,
       { outcome: "unknown", detail: { machine, ...(key === "" ? {} : { key }), ...request }, request, cause },
     );
@@ -133,6 +133,11 @@ export class MachineCalls {
 
   beginQuery(machine: string, key: string): void {
     this.#enter(0, machine, "query", key, null);
+  }
+
+  /** A schema runs before its command is in the log (rule 76). */
+  beginReview(machine: string): void {
+    this.#enter(0, machine, "checkCommand", "", null);
   }
 
   /** Must be called when control leaves the machines. */

@@ -190,7 +190,7 @@ export interface ReducerFunctions<
    *
    * Each replica checks each command, and the check does not know the version in force. So it must
    * accept every command that older releases accept. To refuse more commands, let `apply` return a
-   * result that says so, from a new version on.
+   * result that says so, from a new version on. A new version may accept more.
    */
   readonly checkCommand?: Check<Command>;
   /**

@@ -36,7 +36,7 @@ export interface ReducerArgument<State, Command, Query, Answer, Returned, Inputs
   readonly queries?: Queries & Uninferred<QueryHandlers<State, Inputs>>;
   /**
    * Schemas for the arguments of commands and queries, by their names. The nodes check them, and refuse an invalid argument
-   * with `BAD_COMMAND`. Like `checkCommand`, a schema must accept all that it accepts in older releases.
+   * with `BAD_COMMAND`. Like `checkCommand`, a schema must accept all that it accepts in older releases. A new version may accept more.
    */
   readonly input?: Inputs;
   /** Gets each command that is not one of `commands`, and returns the next state and the result. */

@@ -4,7 +4,7 @@ import { keyOf } from "./command-decoding.ts";
 import type { MachineFault, OnMachineFault } from "./compose-options.ts";
 import { Later, type Soon, whenKnown } from "../contract/later.ts";
 import type { MachineCalls } from "../contract/machine-calls.ts";
-import { decodeRequest, refusedRequest, wrongGroup } from "../contract/refusals.ts";
+import { decodeRequest, notUnderstood, refusedRequest, wrongGroup } from "../contract/refusals.ts";
 import type { At, Watcher } from "../contract/state-machine.ts";
 import { traceWork } from "../contract/traced-work.ts";
 
@@ -19,7 +19,7 @@ export function answerQuery(
 ): Uint8Array {
   const { definition, machine } = active;
   const { name, codecs, positions, sharding } = definition;
-  if (machine.query === undefined) throw refusedRequest(name, "it answers no queries");
+  if (machine.query === undefined) throw notUnderstood(name, "it answers no queries");
   calls.beginQuery(name, "");
   const decoded = decodeRequest(name, () => codecs.query.decode(query));
   calls.beginQuery(name, keyOf(active, decoded));

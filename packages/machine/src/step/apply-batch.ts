@@ -31,6 +31,7 @@ export function applyBatch(step: Step, commands: readonly BatchCommand[], reply:
   const failure = step.calls.takePostponed();
   if (failure !== null) throw resumable(step, failure, () => applyCommands(step, commands, reply));
   applyCommands(step, commands, reply);
+  step.review = null;
   for (const { definition, machine } of step.machines.all) {
     try {
       machine.forgetUndo?.();
@@ -45,6 +46,7 @@ function applyCommands(step: Step, commands: readonly BatchCommand[], reply: OnR
   const { calls, position } = step;
   for (let index = 0; index < commands.length; index++) {
     const command = commands[index]!;
+    step.review?.beginRequest(command);
     let settlement: Settlement;
     try {
       settlement = command.request.session === 0 ? applyWithoutSession(step, command) : applyOnce(step, command);

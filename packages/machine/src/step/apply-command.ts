@@ -10,7 +10,7 @@ import { machineVersionOf } from "../contract/versions.ts";
 import type { ActiveMachine } from "./active-machines.ts";
 import { beginCommand, callMachine, isSkip, type Verdict } from "./call.ts";
 import { advanceFor } from "./clock-step.ts";
-import { type DecodedCommand, keyOf, keyOfEncoded } from "./command-decoding.ts";
+import { type DecodedCommand, type InvalidCommand, keyOf, keyOfEncoded } from "./command-decoding.ts";
 import type { Step, SystemMachine } from "./step.ts";
 import type { IdempotentCall } from "../contract/idempotent-call.ts";
 import { reserveRevisions } from "./fixed-revisions.ts";
@@ -38,8 +38,7 @@ export function applyCommand(
     call === null ? "" : "reason" in decoded ? keyOfEncoded(active, command) : keyOf(active, decoded.command);
   const repeat = call === null ? null : findRepeat(step, active, room, call);
   if (repeat !== null) return endEarly(step, active, repeat);
-  if ("reason" in decoded)
-    return endEarly(step, active, { ...step.refused("BAD_COMMAND", NOT_UNDERSTOOD), ...decoded });
+  if ("reason" in decoded) return endEarly(step, active, refuseInvalid(step, decoded));
   if (request.session === 0 && definition.needsNoSession?.(decoded.command) === false)
     return step.refused("BAD_COMMAND");
   if (active.isSystem) {
@@ -65,6 +64,11 @@ function endEarly(step: Step, active: ActiveMachine, settlement: Settlement): Se
   step.noteChange(active.definition.name);
   step.addOutput(active.account, settlement.error, settlement.bytes);
   return settlement;
+}
+
+function refuseInvalid(step: Step, { reason, needsUpgrade }: InvalidCommand): Settlement {
+  if (needsUpgrade === true) return step.refused("NOT_ACTIVE", reason);
+  return { ...step.refused("BAD_COMMAND", NOT_UNDERSTOOD), reason };
 }
 
 export function refuseVersion(step: Step, { definition, version }: ActiveMachine, address: string): Settlement {

@@ -1,21 +1,22 @@
 /**
  * The one way in which a command reaches a machine, be it a client's own, an effect, or a part of a transaction.
  *
- * 1. `beginCommand` decodes it, which may run the user's `checkCommand`.
+ * 1. `beginCommand` decodes it, which may run the user's `checkCommand`, unless the leader's review has rejected it.
  * 2. The caller checks that its keys are free, and takes a revision.
  * 3. `callMachine` applies it, and encodes the result.
  *
  * Machines end a command by throwing. This file catches that, and returns a `Verdict`. `apply-command.ts` turns the
  * verdict into a settlement, and a transaction turns it into an abort.
  */
-import { encodeWithin, ignoreRejection, type RequestId } from "@quorate/base";
+import { encodeWithin, ignoreRejection, NEEDS_NEWER_LOG, type RequestId } from "@quorate/base";
 import { CallFailure } from "../contract/machine-calls.ts";
 import { refusalTextOf } from "../contract/refusal-text.ts";
 import { findPassingRefusal, findRefusal, findUnreadiness, KEY_RESERVED, OUTDATED } from "../contract/refuse.ts";
 import type { Shape } from "../contract/shape.ts";
 import type { Draft } from "../contract/shardable.ts";
-import type { ActiveMachine } from "./active-machines.ts";
-import { decodeCommand, keyOf, keyOfEncoded } from "./command-decoding.ts";
+import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
+import { type DecodedCommand, decodeCommand, type InvalidCommand, keyOf, keyOfEncoded } from "./command-decoding.ts";
+import { type ReviewOutcome, UNDECODED } from "./review-outcome.ts";
 import type { Step } from "./step.ts";
 
 /** Why a command has no result. A success is just its bytes, so that the usual case allocates nothing. */
@@ -34,17 +35,41 @@ export function isSkip(ending: Uint8Array | Verdict): boolean {
 
 /** Returns null if the replicas have agreed to skip the call. */
 export function beginCommand(
-  { calls, machines }: Step,
+  { calls, machines, review }: Step,
   active: ActiveMachine,
   request: RequestId,
   command: Uint8Array,
-): ReturnType<typeof decodeCommand> | null {
+): DecodedCommand | InvalidCommand | null {
   if (!calls.begin(active.definition.name, "checkCommand", "", request)) return null;
   try {
-    return decodeCommand(active, command, machines);
+    return review === null ? decodeCommand(active, command, machines) : obeyReview(review, active, command, machines);
   } catch (cause) {
     throw new CallFailure({ ...calls.current, key: keyOfEncoded(active, command) }, cause);
   }
+}
+
+/** Throws if only a newer release has accepted the command. This replica can neither run nor reject it (rule 76). */
+function obeyReview(
+  review: ReviewOutcome,
+  active: ActiveMachine,
+  command: Uint8Array,
+  machines: ActiveMachines,
+): DecodedCommand | InvalidCommand {
+  const { name, version } = active.definition;
+  const rejection = review.beginCommand();
+  const finding = review.takeFinding(name, command);
+  if (rejection !== null) {
+    const [, , needsUpgrade] = rejection;
+    if (!needsUpgrade) return { reason: finding?.reason ?? "the leader's release has rejected it" };
+    return { reason: `the command needs a newer version of machine "${name}" than the one in force`, needsUpgrade };
+  }
+  const decoded = decodeCommand(active, command, machines, finding === null ? UNDECODED : finding.decoded);
+  if (!("reason" in decoded) || decoded.reason === NEEDS_NEWER_LOG) return decoded;
+  const acceptingVersion = review.findAcceptingVersion(name);
+  if (acceptingVersion <= version) return decoded;
+  throw new Error(
+    `the release with version ${acceptingVersion} has accepted this command while no older node answered, but this release rejects it (${decoded.reason}). Start the newer release on this node`,
+  );
 }
 
 /** @param within - the session in which the machine applies the command, or the draft of a transaction. */

@@ -8,8 +8,10 @@ import {
   reasonOf,
   sameBytes,
 } from "@quorate/base";
+import type { ExtendedDefinition } from "../contract/extensions.ts";
 import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
+import { UNDECODED } from "./review-outcome.ts";
 import { sessionCommands } from "../session/command.ts";
 
 /** A decoded command, and the position of its key; null if it has none. */
@@ -18,20 +20,29 @@ export interface DecodedCommand {
   readonly position: number | null;
 }
 
+/** Why a command does not reach its machine. */
+export interface InvalidCommand {
+  /** Unless the command needs an upgrade, the words depend on the release, so the log does not store them. */
+  readonly reason: string;
+  /** Set if the leader knew of a newer release that accepts the command. */
+  readonly needsUpgrade?: true;
+}
+
 /**
  * Decodes a command for `active`. Returns a reason if the version in force does not understand the
  * command. A newer version in this program may understand it, but other replicas may lack that
  * version, and all must get the same result.
+ *
+ * @param kept - what the codec has returned in the review of the command.
  */
 export function decodeCommand(
   { definition, version }: ActiveMachine,
   command: Uint8Array,
   { logVersion, rules, entryTime }: ActiveMachines,
-): DecodedCommand | { readonly reason: string } {
+  kept: unknown = UNDECODED,
+): DecodedCommand | InvalidCommand {
   try {
-    const codec = definition.codecs.command;
-    const isGuarded = definition.reducer !== undefined && rules.guardsReducers;
-    const decoded = isGuarded ? decodeGuarded(codec, command, entryTime) : codec.decode(command);
+    const decoded = kept === UNDECODED ? runCodec(definition, command, rules.guardsReducers, entryTime) : kept;
     if (version < definition.version && definition.versionFor!(decoded) > version)
       return { reason: `it needs a newer version than ${version}` };
     if (definition.logVersionFor !== undefined && definition.logVersionFor(decoded) > logVersion)
@@ -41,6 +52,16 @@ export function decodeCommand(
     if (isReplicaFailure(error, logVersion)) throw error;
     return { reason: reasonOf(error) };
   }
+}
+
+export function runCodec(
+  { codecs, reducer }: ExtendedDefinition,
+  command: Uint8Array,
+  guardsReducers: boolean,
+  time: EntryTime,
+): unknown {
+  const isGuarded = reducer !== undefined && guardsReducers;
+  return isGuarded ? decodeGuarded(codecs.command, command, time) : codecs.command.decode(command);
 }
 
 /**

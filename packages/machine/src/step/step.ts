@@ -7,6 +7,7 @@ import type { StateMachine } from "../contract/state-machine.ts";
 import type { MachineAccount } from "../stops/stop-table.ts";
 import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
 import type { ComposeSettings, OnMachineFault } from "./compose-options.ts";
+import type { ReviewOutcome } from "./review-outcome.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const utf8Encoder = new TextEncoder();
@@ -48,6 +49,8 @@ export class Step {
   readonly calls: MachineCalls;
   /** The revision with which the present command must end, at least (`fixed-revisions.ts`). */
   reservedTo = 0;
+  /** Of the present batch. Null if each command is valid that this release accepts. */
+  review: ReviewOutcome | null = null;
   readonly #at = { revision: 0, logTimeMs: 0, session: 0, version: 0 };
 
   constructor(position: StepPosition, machines: ActiveMachines, settings: ComposeSettings) {

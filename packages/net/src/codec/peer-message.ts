@@ -12,7 +12,7 @@ import {
   unionField,
 } from "@quorate/base";
 import { type Announcement, type LeadershipNotice, type PeerMessage, type Ruling, RULING_STATES } from "@quorate/log";
-import { STOP_CAUSES, type Suspect } from "@quorate/machine";
+import { type ReleaseVersion, type ReviewedCommand, STOP_CAUSES, type Suspect } from "@quorate/machine";
 import { type Entry, NODE_MAX, SLOT_MAX } from "@quorate/paxos";
 import { encodeAnnouncement, decodeAnnouncement } from "./announcement.ts";
 import {
@@ -123,6 +123,15 @@ const rulingsField = listField(
 
 const suspectsField = listField(
   objectField<Suspect>({ machine: readText, cause: wordField(STOP_CAUSES), revisionFrom: readNatural }),
+  FRAME_LIMITS.entriesMax,
+);
+
+/** A batch may carry any number of commands within transactions, so only the size of the frame limits these lists. */
+const reviewedField = listField(objectField<ReviewedCommand>({ machine: readText, command: expectBytes }), Infinity);
+const checkIndexes = checkList(readNatural, Infinity);
+
+const releaseField = listField(
+  objectField<ReleaseVersion>({ name: readText, versionMax: readNatural }),
   FRAME_LIMITS.entriesMax,
 );
 
@@ -238,6 +247,20 @@ const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
   "lent-bytes": [
     PeerTag.lentBytes,
     { slot: readNatural, position: readNatural, bytesTotal: readNatural, bytes: expectBytes },
+  ],
+  "opinion-wanted": [
+    PeerTag.opinionWanted,
+    {
+      ballot: readNatural,
+      number: readNatural,
+      logTimeMs: readMilliseconds,
+      dateMs: readMilliseconds,
+      commands: reviewedField,
+    },
+  ],
+  opinion: [
+    PeerTag.opinion,
+    { ballot: readNatural, number: readNatural, release: releaseField, rejected: checkIndexes },
   ],
   forming: [
     PeerTag.forming,

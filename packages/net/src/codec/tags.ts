@@ -44,6 +44,8 @@ export const PeerTag = {
   bytesWanted: 52,
   lentBytes: 53,
   standing: 54,
+  opinionWanted: 55,
+  opinion: 56,
 } as const;
 
 /** Kinds of items in a frame from a client. */

@@ -12,6 +12,7 @@ import {
   type MachineHistory,
   machinesOf,
   type Restore,
+  type Reviewer,
   type RowFiles,
   type Settlement,
   type SupportedMachine,
@@ -162,6 +163,10 @@ export class ObservedComposite implements Required<Composite> {
 
   get stops(): MachineStops {
     return this.inner.stops!;
+  }
+
+  get reviewer(): Reviewer | null {
+    return this.inner.reviewer ?? null;
   }
 
   get needsDates(): boolean {

@@ -1,5 +1,5 @@
 import type { Clock, Ticket } from "@quorate/base";
-import { type Activation, encodeBatch, LogTimeStamper, noteActivation } from "@quorate/machine";
+import { type Activation, encodeBatch, LogTimeStamper, noteActivation, type Review } from "@quorate/machine";
 import type { Ballot, ProposeResult } from "@quorate/paxos";
 import type { LogLimits } from "../../limits.ts";
 import { CommandGate } from "./command-gate.ts";
@@ -35,6 +35,25 @@ export interface BatchOrders {
   proposed(nowMs: number): void;
 }
 
+/** Decides which commands of a batch are valid (see `Reviews`). */
+export interface BatchReviews {
+  /** Until then, the next batch waits for other members, unless one of them answers. */
+  readonly dueMs: number;
+  /** While a batch waits, it takes no further requests. */
+  readonly requestsMax: number;
+  /** Begins or continues the review of the next batch. Returns null if it needs none. */
+  review(
+    requests: readonly PendingRequest[],
+    ballot: Ballot,
+    stampMs: number,
+    dateMs: number | undefined,
+    nowMs: number,
+  ): Review | "waiting" | null;
+  /** Must be called when the requests have left the queue. */
+  end(): void;
+}
+
+const NO_REVIEWS: BatchReviews = { dueMs: -Infinity, requestsMax: Infinity, review: () => null, end: () => undefined };
 const NO_ORDERS: BatchOrders = { activation: null, batchDueMs: Infinity, proposed: () => undefined };
 const NO_NOTES: BatchNotes = { dueMs: Infinity, peek: () => null, proposed: () => undefined };
 
@@ -78,6 +97,8 @@ export class Batcher {
   readonly #notes: BatchNotes;
   /** Set once, after the parts of the replica are made. */
   orders: BatchOrders = NO_ORDERS;
+  /** Set once too. */
+  reviews: BatchReviews = NO_REVIEWS;
   readonly #readDateMs: () => number | undefined;
   #ready: PendingRequest[] = [];
   /** Index in `#ready` of the first command that is not in a batch yet. */
@@ -185,6 +206,7 @@ export class Batcher {
    */
   stopLeading(): void {
     this.#openBallot = 0;
+    this.reviews.end();
     this.#forgetUndecided();
     this.#activations = [];
   }
@@ -203,6 +225,7 @@ export class Batcher {
 
   /** Removes all waiting commands and returns them, so that the caller can refuse them. */
   removeWaiting(): readonly PendingRequest[] {
+    this.reviews.end();
     const held = this.gate.removeHeld();
     const ready = this.#ready.slice(this.#firstReadyIndex);
     this.#ready = [];
@@ -220,6 +243,7 @@ export class Batcher {
    */
   isDue(nowMs: number, dueMs: number): boolean {
     if (this.#activations.length > 0) return true;
+    if (this.#readyCount > 0 && nowMs < this.reviews.dueMs) return false;
     return (
       this.#hasActiveMachines && (this.#readyCount > 0 || this.#isClockStepDue(nowMs, dueMs) || this.#isNoteDue(nowMs))
     );
@@ -230,7 +254,8 @@ export class Batcher {
    * Infinity if there is not. `dueMs` as for `isDue`.
    */
   nextDueMs(nowMs: number, dueMs: number): number {
-    if (this.#activations.length > 0 || this.#readyCount > 0) return nowMs;
+    if (this.#activations.length > 0) return nowMs;
+    if (this.#readyCount > 0) return Math.max(nowMs, this.reviews.dueMs);
     if (this.#openBallot === 0 || !this.#hasActiveMachines) return Infinity;
     const clockStepMs = nowMs + Math.max(0, this.#earliestClockStepMs(dueMs) - this.#stamper.stampMs(nowMs));
     return Math.min(clockStepMs, this.#notes.dueMs, this.orders.batchDueMs);
@@ -346,23 +371,23 @@ export class Batcher {
     return this.#openBallot !== 0 && (nowMs >= this.orders.batchDueMs || nowMs >= this.#notes.dueMs);
   }
 
-  /** Proposes `requests`, with a note and an order if these are due. Returns whether the engine accepted them. */
+  /** Proposes `requests`, with their review, and a note and an order if these are due. Returns whether the engine accepted them. */
   #proposeBatch(
     propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult,
     nowMs: number,
     requests: readonly PendingRequest[],
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
+    const dateMs = this.#readDateMs();
+    const review = this.reviews.review(requests, this.#openBallot, stampMs, dateMs, nowMs);
+    if (review === "waiting") return false;
     const note = this.#notes.peek(nowMs);
     const order = this.orders.activation;
-    const noted = note === null ? undefined : [noteActivation(note)];
-    const batch = encodeBatch(
-      stampMs,
-      requests,
-      order === null ? noted : [order, ...(noted ?? [])],
-      this.#readDateMs(),
-    );
+    const extras = [order, note === null ? null : noteActivation(note), review?.conclude() ?? null];
+    const activations = extras.filter((extra) => extra !== null);
+    const batch = encodeBatch(stampMs, requests, activations, dateMs);
     if (propose(this.#openBallot, batch) !== "taken") return false;
+    review?.keepFor(batch, stampMs);
     if (note !== null) this.#notes.proposed(nowMs);
     if (order !== null) this.orders.proposed(nowMs);
     this.#undecided.push({ stampMs, requests, ticket: this.gate.beginBatch(requests, nowMs) });
@@ -374,9 +399,10 @@ export class Batcher {
     const skipped: PendingRequest[] = [];
     let bytes = 0;
     let index = this.#firstReadyIndex;
+    const requestsMax = Math.min(this.#limits.batchCommandsMax, this.reviews.requestsMax);
     for (; index < this.#ready.length; index++) {
       const pending = this.#ready[index]!;
-      if (requests.length >= this.#limits.batchCommandsMax) break;
+      if (requests.length >= requestsMax) break;
       if (requests.length > 0 && bytes + pending.command.length > this.#limits.batchBytesMax) break;
       const batchBytes = batchBytesAtMost(bytes + pending.command.length, requests.length + 1);
       if (requests.length > 0 && batchBytes > this.entryBytesMax * (this.mustSaveSpace ? LOW_SPACE_BATCH_SHARE : 1))
@@ -390,6 +416,7 @@ export class Batcher {
       for (const pending of requests) pending.isProposed = true;
       this.commandBatchCount += 1;
     }
+    this.reviews.end();
     this.#readyBytes -= bytes;
     this.#firstReadyIndex = index;
     if (this.#firstReadyIndex === this.#ready.length) {
