@@ -174,8 +174,7 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
   definition: RoomsDefinition<State, Command, Result, Query, Answer>,
   wrap: typeof withLargeAnswers = withLargeAnswers,
 ): KeyedClientOf<State, Command, Result, Query, Answer> {
-  const { name, reducer } = definition;
-  const endsWithClient = reducer?.sessionEnded !== undefined;
+  const [name, endsWithClient] = [definition.name, definition.reducer?.sessionEnded !== undefined];
   const hasNames = Object.values(namesOf(definition)).flat().length > 0;
   const typedClient = (caller: Caller): MachineClient<Shape> => machineClient(caller, withAllQueries(definition));
   type Shape = FullKeyedShape<State, Command, Result, Query, Answer>;
@@ -187,11 +186,10 @@ export function anyRoomsClient<State, Command, Result, Query, Answer>(
     const [given = {}] = values;
     const { prefix = "", after = "", query } = given as KeysOptions & { readonly query?: Query };
     const options = readOptionsOf(given);
-    const router = routerOf({ groups });
     const content = method === "keys" ? "keys" : query === undefined ? "states" : { query };
     const read: Listing["read"] = (group, page) =>
-      typedClient(wrap(router.callerOf(group), () => router)).read(page as Shape["query"], options);
-    yield* listRooms({ router, machine: name, options, prefix, content, read }, [ALL_KEYS], after);
+      typedClient(wrap(getRouter().callerOf(group), getRouter)).read(page as Shape["query"], options);
+    yield* listRooms({ router: getRouter(), machine: name, options, prefix, content, read }, [ALL_KEYS], after);
   }
   const getRouter = (): RangeRouter => routerOf({ groups });
   const client: KeyedClient<State, Command, Result, Query, Answer> = {

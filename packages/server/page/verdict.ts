@@ -56,9 +56,8 @@ export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "proce
   if (stopped.size > 0) {
     const names = [...stopped].map((name) => `"${name}"`).join(" and ");
     const subject = stopped.size === 1 ? `Machine ${names} is` : `Machines ${names} are`;
-    const absence =
-      missing.length > 0 ? `Node ${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} missing. ` : "";
-    const rest = `Keys, locks and the other machines go on. ${absence}${advice}`;
+    const absence = ` Node ${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} missing. ${advice}`;
+    const rest = `Keys, locks and the other machines go on.${missing.length > 0 ? absence : ""}`;
     return { mood: "bad", sentence: `${subject} stopped.`, advice: rest, problems };
   }
   if (missing.length > 0) {

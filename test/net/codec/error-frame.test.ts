@@ -4,6 +4,7 @@ import { encodeCbor, refusalFields } from "@quorate/base";
 import { encodeFrame } from "../../../packages/net/src/codec/check.ts";
 import { decodeServerFrames, encodeServerFrames } from "../../../packages/net/src/codec/client-frame.ts";
 import { ServerTag } from "../../../packages/net/src/codec/tags.ts";
+import { decodeErrorItems, encodeErrorItems } from "../../../packages/net/src/codec/error-frame.ts";
 
 const ERROR = { kind: "error", id: 1, reason: null, outcome: "not-applied", settled: true, leader: 0 } as const;
 const CODE_AND_DATA = new Uint8Array(encodeCbor(["NO_FUNDS", { missing: 3 }]));
@@ -39,4 +40,13 @@ test("a reason of a later release counts as none", () => {
 test("malformed causes make the frame invalid", () => {
   for (const causes of [[""], [7, null], ["", ["no"]], ["", ["no", "text"]], ["", ["no", encodeCbor(7)]]])
     assert.throws(() => receive("no", causes), { name: "BadFrame" }, JSON.stringify(causes));
+});
+
+test("MACHINE_STOPPED keeps its detail, and has a final code for a client that skips the item", () => {
+  const stop = { machine: "audit", revisionFrom: 3, revisionTo: 5 };
+  const fields = { id: 1, reason: null, outcome: "not-applied", settled: true, message: "no", leader: 0 } as const;
+  const frame = { kind: "error", code: "MACHINE_STOPPED", ...fields, stop } as const;
+  const items = encodeErrorItems(frame);
+  assert.deepEqual(decodeErrorItems(items, 3), frame);
+  assert.deepEqual(decodeErrorItems(items.slice(1), 2), { kind: "error", code: "MACHINE_FAULT", ...fields });
 });

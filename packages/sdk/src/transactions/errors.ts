@@ -70,6 +70,7 @@ export function throwNotApplied(error: unknown): never {
 }
 
 function describe({ cause, reason }: Abort): string {
+  if (cause === "MACHINE_STOPPED") return `${reason}. See: quorate status`;
   const words = WORDS[cause];
   return words === undefined ? reason : reason === "" ? words : `${words} (${reason})`;
 }

@@ -31,12 +31,11 @@ export function findStateHolder(context: ReplicaContext, { view, doubts }: Dispu
 export function findBackupRefusal({ group, node }: ReplicaContext, { doubts }: DisputeParts): QuorateError | null {
   const keeper = doubts.stops?.keeper ?? null;
   if (!doubts.isInDoubt && (keeper === null || keeper === node)) return null;
-  const options = { outcome: "not-applied", detail: { group, node } } as const;
   // Without a refuted replica, the leader is only collecting the claims.
   if (keeper === NO_KEEPER && doubts.isRefuted) {
     const message = `group ${group} gives no backup, because a machine is stopped and no replica has its acknowledged state. Copy the data folders instead, and see: quorate status`;
-    return new QuorateError("DIVERGED", message, options);
+    return new QuorateError("DIVERGED", message, { outcome: "not-applied", detail: { group, node } });
   }
   const message = `node ${node} gives no backup of group ${group} now, because its state of a machine may differ from the one that counts`;
-  return new QuorateError("TOO_STALE", message, options);
+  return new QuorateError("TOO_STALE", message, { outcome: "not-applied", detail: { group, node } });
 }
