@@ -121,7 +121,9 @@ class ReducerReader<State> implements LocalState<State> {
     return this.#replica.applied.listen(() => {
       const found = this.#find();
       const identity = identify(found);
-      if (Object.is(identity, told) || (identity === UNREADABLE && told === STOPPED)) return;
+      if (Object.is(identity, told)) return;
+      // The machine is still stopped while this replica fetches the keeper's snapshot.
+      if (identity === UNREADABLE && told === STOPPED) return;
       told = identity;
       void this.#guard(() => (found instanceof QuorateError ? onUnreadable?.(found) : listener(found.shareState())));
     });
