@@ -28,10 +28,18 @@ test("the status has the versions of all groups, and says whether an upgrade wai
     [[], "m2 2 can be activated"],
     [[3], "m2 2 waits for node 3 to run a release that supports it"],
   ] as const) {
-    const keyed = { versions: new Map([["m2", 1]]), upgrade: { versions: "m2 2", lacking } };
+    const keyed = { versions: new Map([["m2", 1]]), upgrade: { versions: "m2 2", lacking, failures: [] } };
     const { versions, supportedVersions, upgrade } = fieldsOf({}, {}, { machines, versions: new Map([["m1", 1]]) }, [
       keyed,
     ]);
     assert.deepEqual([versions, supportedVersions, upgrade], ["m1 1, m2 1", "m1 1, m2 1-2", expected]);
   }
+});
+
+test("the status names an upgrade that has failed in a keyed group, even if another one waits", () => {
+  const waiting = { versions: "m1 2", lacking: [3], failures: [] };
+  const failed = { versions: "m2 2", lacking: [], failures: [{ machine: "m2", version: 2, error: "a mistake" }] };
+  const { upgrade, upgradeProblem } = fieldsOf({}, {}, {}, [{ upgrade: waiting }, { upgrade: failed }]);
+  assert.match(String(upgradeProblem), /machine "m2" to version 2 \(a mistake\) has failed/);
+  assert.equal(upgrade, upgradeProblem);
 });

@@ -144,7 +144,7 @@ class ReducerReader<State> implements LocalState<State> {
   }
 
   #find(): LocalReducer<State> | QuorateError {
-    const composite = this.#replica.applied.find();
+    const composite = this.#replica.applied.find(this.#name);
     if (composite instanceof QuorateError) return composite;
     const stop = composite.stops?.find(this.#name) ?? null;
     if (stop !== null) return machineStopped(stop);

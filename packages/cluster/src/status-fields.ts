@@ -77,6 +77,7 @@ export function statusFields(
     versions: [...status.versions, ...keyedVersions].map(([name, version]) => `${name} ${version}`).join(", "),
     supportedVersions: status.machines.map(supportedVersions).join(", "),
     upgrade: upgrade === null ? "" : describeUpgrade(upgrade),
+    ...(upgrade !== null && upgrade.failures.length > 0 ? { upgradeProblem: describeUpgrade(upgrade) } : {}),
     checkpointError:
       [status, ...keyedStates].find((state) => state.checkpointError !== null)?.checkpointError?.message ?? "",
     halt: status.halt?.message ?? "",
@@ -102,7 +103,10 @@ function supportedVersions({ name, versionMin, versionMax }: SupportedMachine): 
   return versionMin === versionMax ? `${name} ${versionMax}` : `${name} ${versionMin}-${versionMax}`;
 }
 
-function describeUpgrade({ versions, lacking }: PendingUpgrade): string {
+function describeUpgrade({ versions, lacking, failures }: PendingUpgrade): string {
+  const failed = failures.map(({ machine, version, error }) => `machine "${machine}" to version ${version} (${error})`);
+  if (failed.length > 0)
+    return `the upgrade of ${failed.join(", and of ")} has failed, so the old version stays in force. Start a corrected release`;
   if (lacking.length === 0) return `${versions} can be activated`;
   return `${versions} waits for ${nameNodes(lacking)} to run a release that supports it`;
 }

@@ -111,6 +111,7 @@ export {
 } from "./contract/refuse.ts";
 export { refusalTextOf, refusedError, refusedQueryError } from "./contract/refusal-text.ts";
 export type { LocalReducer } from "./reducer/local-reducer.ts";
+export { belongsToApplication } from "./stops/stop-table.ts";
 export { machinesOf } from "./compose/compose.ts";
 export { assertStateInvariants } from "./compose/assert-invariants.ts";
 export { type CheckedPosition, must, mustIndexExactly, StateInvariantError } from "./invariants.ts";

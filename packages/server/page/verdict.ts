@@ -157,6 +157,7 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   if (report["damagedPlaces"])
     problems.push(`Node ${id} has found damage since its start, first in ${report["damage"]}. Check its disk.`);
   if (report["checkpointError"]) problems.push(`Node ${id} cannot save a checkpoint: ${report["checkpointError"]}`);
+  if (report["upgradeProblem"]) problems.push(`Node ${id}: ${report["upgradeProblem"]}`);
   if (report["machineErrors"]) problems.push(`Node ${id}: a state machine failed: ${report["machineError"]}`);
   if (report["groupProblem"])
     problems.push(`Node ${id}: some keyed state machines do not work: ${report["groupProblem"]}`);

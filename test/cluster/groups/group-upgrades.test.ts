@@ -14,8 +14,8 @@ test("a node shows the lowest version of each keyed machine, and the first upgra
     new Map(["m", SESSION_MACHINE, RANGES_MACHINE].map((name) => [name, version]));
   const replicas = [3, 2, 4].map((version) => fakeReplica({ versions: versionsOf(version) }));
   assert.deepEqual([[...lowestVersions(replicas as never)], findPendingUpgrade(replicas as never)], [[["m", 2]], null]);
-  replicas[1]!.set({ upgrade: { versions: "m 4" } });
-  assert.deepEqual(findPendingUpgrade(replicas as never), { versions: "m 4" });
+  replicas[1]!.set({ upgrade: { versions: "m 4", failures: [] } });
+  assert.deepEqual(findPendingUpgrade(replicas as never), { versions: "m 4", failures: [] });
 });
 
 test("an activation names the groups that this node leads, and fails if one of them refuses", async () => {

@@ -69,6 +69,15 @@ test("new keys begin with the initial state of the version in force, also on a r
   assert.deepEqual(later.read("new"), { sum: 0 });
 });
 
+test("an upgrade that throws for the initial state of a version in between fails before it is proposed", () => {
+  const wallets = new OneReducer(release(1, 1, 100), { isKeyed: true });
+  install(
+    wallets,
+    release(3, 1, { sum: 0 }, (state, to) => (to === 2 ? assert.fail("a mistake") : state)),
+  );
+  for (const version of [2, 3]) assert.throws(() => wallets.log.composite.activation("wallets", version), /a mistake/);
+});
+
 test("while the log has members of the last Quorate, an upgrade does what they do", () => {
   const wallets = upgraded(undefined, 2);
   assert.deepEqual(wallets.read("new"), { sum: 100 });

@@ -74,7 +74,7 @@ describe("upgrading a machine", () => {
     cluster.time.run(3000);
     assert.ok(isInForce(cluster, 1));
     const { replica } = cluster.node(cluster.awaitLeader());
-    assert.deepEqual(replica!.state().upgrade, { versions: "words 2", lacking: [3] });
+    assert.deepEqual(replica!.state().upgrade, { versions: "words 2", lacking: [3], failures: [] });
     const told: string[] = [];
     const done = (error: QuorateError | null): void => void told.push(error?.message ?? "done");
     replica!.activate(false, done);
@@ -114,7 +114,7 @@ describe("upgrading a machine", () => {
     group.cluster.time.run(3_000);
     const { versions, upgrade: pending } = group.awaitLeader().state();
     assert.equal(versions.get("count"), 1);
-    assert.deepEqual(pending, { versions: "count 2", lacking: [3] });
+    assert.deepEqual(pending, { versions: "count 2", lacking: [3], failures: [] });
     const answers: string[] = [];
     group.awaitLeader().activate(false, (error) => answers.push(error?.message ?? "done"));
     group.until("the order is refused", () => answers.length === 1);
@@ -133,7 +133,7 @@ describe("upgrading a machine", () => {
     }
     const replica = cluster.node(leader).replica!;
     cluster.time.until("the leader knows both releases", () => replica.state().upgrade?.lacking.length === 1);
-    assert.deepEqual(replica.state().upgrade, { versions: "words 2", lacking: [leader] });
+    assert.deepEqual(replica.state().upgrade, { versions: "words 2", lacking: [leader], failures: [] });
     const told: string[] = [];
     for (const force of [false, true]) replica.activate(force, (error) => told.push(error?.message ?? "done"));
     cluster.time.until("both orders are refused", () => told.length === 2);

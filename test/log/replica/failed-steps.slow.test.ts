@@ -138,7 +138,6 @@ describe("a step that exhausts the stack", () => {
       client.appended("b");
       scene.assertAllHave(["a", "b"]);
       assert.equal(scene.replicas[0]!.state().versions.get("words"), 1);
-      assert.equal(scene.replicas[0]!.status().counters["steps-skipped"], 1);
       for (const id of scene.nodes.keys())
         scene.restart(
           id,

@@ -195,9 +195,10 @@ function backgroundProblemsIn(answers: readonly NodeAnswer[]): readonly string[]
       effectProblem = "",
       deployProblem = "",
       etcdProblem = "",
+      upgradeProblem = "",
       bug = "",
     }) =>
-      [...new Set([standbyProblem, transactionProblem, effectProblem, deployProblem, etcdProblem, bug])]
+      [...new Set([standbyProblem, transactionProblem, effectProblem, deployProblem, etcdProblem, upgradeProblem, bug])]
         .filter((problem) => problem !== "")
         .map((problem) => `node ${node}: ${problem}`),
   );

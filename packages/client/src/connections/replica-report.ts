@@ -147,6 +147,8 @@ export interface ReplicaReport {
    * none, or if this node does not lead.
    */
   readonly upgrade?: string;
+  /** The same as `upgrade`, if that has failed; otherwise missing. */
+  readonly upgradeProblem?: string;
   /** Number of keyed groups that have a replica on this node. */
   readonly groups?: number;
   /** Number of keyed groups that this node leads. */

@@ -30,13 +30,10 @@ export function lowestVersions(replicas: readonly Replica[]): ReadonlyMap<string
   return lowest;
 }
 
-/** Returns an upgrade that waits in a group that this node leads; null if there is none. */
+/** Returns an upgrade that waits in a group that this node leads, preferably one that has failed; null if there is none. */
 export function findPendingUpgrade(replicas: readonly Replica[]): PendingUpgrade | null {
-  for (const replica of replicas) {
-    const { upgrade } = replica.state();
-    if (upgrade !== null) return upgrade;
-  }
-  return null;
+  const pending = replicas.flatMap((replica) => replica.state().upgrade ?? []);
+  return pending.find(({ failures }) => failures.length > 0) ?? pending[0] ?? null;
 }
 
 /**

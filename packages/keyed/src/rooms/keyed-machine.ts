@@ -315,6 +315,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   upgradeInput(version: number): Uint8Array {
     // A release knows the initial state of its newest version only.
     const initial = version === this.#kind.version ? [encodeCopy(this.#logic, this.#logic.initialState())] : [];
+    // For the other versions, the step converts the present one. If that throws here instead, no replica gets stuck.
+    let converted = this.#initial;
+    for (let next = this.#version + 1; next <= version - initial.length; next++)
+      converted = this.#logic.decode(encodeCopy(this.#logic, this.#logic.upgrade(converted, next).state));
     return upgradeInputCodec.encode([initial, proveUpgrades(this.#upgrader(), this.#initial, this.#version, version)]);
   }
 

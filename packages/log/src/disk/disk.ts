@@ -73,6 +73,12 @@ export interface Disk {
    * all its data in memory.
    */
   readNow?: ((path: string, position: number, bytes: number) => Uint8Array) | undefined;
+  /**
+   * Writes a few bytes into a file at the top of the claimed folder, and creates it if needed. It blocks the process, and throws the
+   * error. It does not sync: the bytes must outlast the process, but a power cut may lose or tear them. Without this method, a
+   * node that is the only voter records its results a second after its replies, instead of before them.
+   */
+  writeNow?: ((path: string, position: number, bytes: Uint8Array) => void) | undefined;
 }
 
 /**

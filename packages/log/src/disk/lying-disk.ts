@@ -30,5 +30,6 @@ export function withoutSync(disk: Disk, runLater: (run: () => void) => void): Di
     },
     rename: disk.rename.bind(disk),
     readNow: disk.readNow?.bind(disk),
+    writeNow: disk.writeNow?.bind(disk),
   };
 }

@@ -312,6 +312,18 @@ export class MemoryDisk implements Disk {
     return file.read(position, bytes);
   }
 
+  /** A fault of the kind `stall` has no effect here either. A power loss may leave a new file empty, but keeps its name. */
+  writeNow(path: string, position: number, bytes: Uint8Array): void {
+    const operation: DiskOperation = { kind: "write", path, position, bytes: bytes.length };
+    const fault = this.#faultOf(operation);
+    if (fault?.kind === "error" || fault?.kind === "full") throw errorOf(fault, operation);
+    const file = this.#files.getOrInsertComputed(path, () => new MemoryFile());
+    const addedBytes = Math.max(0, position + bytes.length - file.length);
+    if (!this.#hasSpaceFor(bytes.length, addedBytes)) throw diskFull(path, addedBytes);
+    if (fault?.kind === "lost") return;
+    file.finishWrite(file.beginWrite(fault?.kind === "misdirected" ? fault.position : position, [bytes]));
+  }
+
   rename(from: string, to: string, done: Done): void {
     if (!this.#files.has(from)) {
       this.#run("rename", from, 0, 0, done, () =>
@@ -337,12 +349,14 @@ export class MemoryDisk implements Disk {
       isAlive: () => processNumber === this.#processNumber,
       faultOf: (operation) => this.#faultOf(operation),
       complete: (operation, act) => this.#complete(processNumber, operation, act),
-      hasSpaceFor: (bytes, addedBytes) => {
-        const needed = this.copiesOnWrite ? bytes : addedBytes;
-        return needed === 0 || this.bytesUsed + needed <= this.bytesMax;
-      },
+      hasSpaceFor: (bytes, addedBytes) => this.#hasSpaceFor(bytes, addedBytes),
       onSynced: (syncedPath, bytes) => this.onSynced(syncedPath, bytes),
     });
+  }
+
+  #hasSpaceFor(bytes: number, addedBytes: number): boolean {
+    const needed = this.copiesOnWrite ? bytes : addedBytes;
+    return needed === 0 || this.bytesUsed + needed <= this.bytesMax;
   }
 
   #faultOf(operation: DiskOperation): DiskFault | null {

@@ -14,6 +14,7 @@ export interface Capacity {
  */
 export class MeteredDisk implements Disk {
   readonly readNow: Disk["readNow"];
+  readonly writeNow: Disk["writeNow"];
   /** The last measured capacity without the budget; Infinity if it is unknown. */
   fileSystemBytes: number = Infinity;
   readonly #disk: Disk;
@@ -38,6 +39,7 @@ export class MeteredDisk implements Disk {
     this.#folders = folders;
     this.#unlisted = new Set(folders);
     this.readNow = disk.readNow?.bind(disk);
+    this.writeNow = disk.writeNow?.bind(disk);
   }
 
   /** The size of the metered files. It may lack those of an earlier process until `measureCapacity` has run. */

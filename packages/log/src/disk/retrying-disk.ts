@@ -37,6 +37,7 @@ export class RetryingDisk implements Disk {
   /** Called before each repetition that is part of a `shortage`. */
   onShortage = (): void => undefined;
   readonly readNow: Disk["readNow"];
+  readonly writeNow: Disk["writeNow"];
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #waiting = new Set<WaitingOperation>();
@@ -46,6 +47,7 @@ export class RetryingDisk implements Disk {
     this.#disk = disk;
     this.#clock = clock;
     this.readNow = disk.readNow?.bind(disk);
+    this.writeNow = disk.writeNow?.bind(disk);
   }
 
   /**

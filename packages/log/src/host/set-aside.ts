@@ -3,6 +3,7 @@ import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { replaceFile } from "../disk/whole-file.ts";
 import { SNAPSHOT_FOLDER } from "../format/snapshot-format.ts";
+import { ACKNOWLEDGED_FILE } from "../replica/context/acknowledged-file.ts";
 import { APPLIED_FILE } from "../replica/context/applied-file.ts";
 import { RULING_FILES } from "../replica/context/ruling-file.ts";
 import { WAL_FOLDER } from "../wal/format.ts";
@@ -99,7 +100,7 @@ function originOf(identity: Identity): AsideCopy["origin"] {
 
 /** Visits the files that belong to one incarnation, by their paths in `folder`. Users may keep their own beside them. */
 function forEachDataFile(disk: Disk, folder: string, visit: (path: string, next: Done) => void, done: Done): void {
-  const files: readonly string[] = [...RULING_FILES, APPLIED_FILE, IDLE_TIMES_FILE];
+  const files: readonly string[] = [...RULING_FILES, APPLIED_FILE, ACKNOWLEDGED_FILE, IDLE_TIMES_FILE];
   const visitFolder = (inner: string, next: Done): void =>
     disk.list((folder + inner).slice(0, -1), (error, names) => {
       if (error !== null) return next(error);

@@ -42,6 +42,8 @@ class NodeDisk implements Disk {
   readonly #folder: string;
   readonly #freeSpace = new FreeSpace();
   readonly #reserve: DescriptorReserve;
+  /** The last file of `writeNow` stays open, because a network file system makes a round trip for each open and close. */
+  #writtenNow: { readonly path: string; readonly descriptor: number } | null = null;
 
   constructor(folder: string, reserve: DescriptorReserve) {
     this.#folder = folder;
@@ -62,8 +64,13 @@ class NodeDisk implements Disk {
         () => undefined,
       );
     }
+    const onClaimed: Done<() => void> = (error, release) =>
+      done(error, () => {
+        this.#closeWrittenNow();
+        release();
+      });
     this.#makeFolder(this.#folder, (error) => {
-      if (error === null) claimFolder(this.#folder, done, lost);
+      if (error === null) claimFolder(this.#folder, onClaimed, lost);
       else
         done(
           isNotAFolder(error)
@@ -87,6 +94,7 @@ class NodeDisk implements Disk {
   }
 
   remove(path: string, done: Done): void {
+    if (this.#writtenNow?.path === path) this.#closeWrittenNow();
     const change = (changed: (error: FsErrorOrNull) => void): void => {
       const remove = path.endsWith("/") ? fs.rmdir : fs.unlink;
       remove(this.#path(path), (error) =>
@@ -142,7 +150,7 @@ class NodeDisk implements Disk {
     const buffer = new Uint8Array(bytes);
     let [descriptor, count] = [-1, 0];
     try {
-      descriptor = this.#openNow(this.#path(path));
+      descriptor = this.#openNow(this.#path(path), fs.constants.O_RDONLY);
       for (let read = -1; count < bytes && read !== 0; count += read)
         read = fs.readSync(descriptor, buffer, count, bytes - count, position + count);
     } catch (error) {
@@ -154,16 +162,38 @@ class NodeDisk implements Disk {
     return buffer.subarray(0, count);
   }
 
-  #openNow(absolute: string): number {
+  writeNow(path: string, position: number, bytes: Uint8Array): void {
+    let count = 0;
     try {
-      return fs.openSync(absolute, "r");
+      if (this.#writtenNow?.path !== path) this.#closeWrittenNow();
+      this.#writtenNow ??= {
+        path,
+        descriptor: this.#openNow(this.#path(path), fs.constants.O_WRONLY | fs.constants.O_CREAT),
+      };
+      while (count < bytes.length)
+        count += fs.writeSync(this.#writtenNow.descriptor, bytes, count, bytes.length - count, position + count);
+    } catch (error) {
+      throw toDiskError("write", path, position + count, error as NodeJS.ErrnoException);
+    }
+  }
+
+  #closeWrittenNow(): void {
+    // The error of a close could only say that unsynced bytes are not on the device, which nobody has been promised.
+    if (this.#writtenNow !== null) fs.close(this.#writtenNow.descriptor, () => this.#reserve.refill());
+    this.#writtenNow = null;
+  }
+
+  #openNow(absolute: string, flags: number): number {
+    try {
+      return fs.openSync(absolute, flags, PRIVATE_FILE_MODE);
     } catch (error) {
       if (!isShortage(error as NodeJS.ErrnoException) || !this.#reserve.release()) throw error;
-      return fs.openSync(absolute, "r");
+      return fs.openSync(absolute, flags, PRIVATE_FILE_MODE);
     }
   }
 
   rename(from: string, to: string, done: Done): void {
+    if (this.#writtenNow?.path === from || this.#writtenNow?.path === to) this.#closeWrittenNow();
     const change = (changed: (error: FsErrorOrNull) => void): void =>
       fs.rename(this.#path(from), this.#path(to), changed);
     const end = (error: FsErrorOrNull): void =>

@@ -32,8 +32,12 @@ export class AppliedState {
     return findStateHolder(this.#context, this.#parts);
   }
 
-  /** Returns the state, or why it must not be read. Do not keep it: a snapshot or a rebuild replaces it. */
-  find(): Composite | QuorateError {
+  /**
+   * Returns the state, or why it must not be read. Do not keep it: a snapshot or a rebuild replaces it.
+   *
+   * @param shownMachine - the machine whose state the application will see (stop rule 10).
+   */
+  find(shownMachine: string = ""): Composite | QuorateError {
     const { repair, health, rounds, applier } = this.#parts;
     const stop = this.#failure ?? repair.halt;
     if (stop !== null) return stop;
@@ -41,7 +45,7 @@ export class AppliedState {
     if (!health.isIntact) return this.#unreadable("is repairing its state. Try again, or ask another node");
     if (roleOf(this.#context, this.#parts) === "removed")
       return this.#unreadable("is not a member of its cluster. Add it, or ask another node");
-    return applier.composite;
+    return this.#parts.replayCheck.beforeRead(shownMachine) ?? applier.composite;
   }
 
   /** Calls `listener` after the next turn, and after each one that may have changed the state or the result of `find`. */

@@ -106,8 +106,10 @@ export class EngineRounds {
 
   /** A leader that cannot apply its entries proposes no more. */
   get #mayPropose(): boolean {
-    const { health, queue } = this.#parts;
-    return health.state.kind === "well" && !queue.mustPause;
+    const { health, queue, view, audits, upgrades } = this.#parts;
+    // The only voter answers no command before it has compared its replay with the seals (stop rule 10).
+    if (view.isOnlyVoter && audits.hasUncheckedSeal) return false;
+    return health.state.kind === "well" && !queue.mustPause && !upgrades.holdsBatches;
   }
 
   /**

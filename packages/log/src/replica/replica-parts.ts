@@ -13,6 +13,7 @@ import { EngineRounds } from "./engine-rounds.ts";
 import { EngineView } from "./engine/engine-view.ts";
 import { EntryIntake } from "./engine/entry-intake.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply/apply-queue.ts";
+import { upgradeUnprepared } from "./apply/halt-errors.ts";
 import { Health } from "./apply/health.ts";
 import { Audits } from "./audit/audits.ts";
 import { Repair, type RepairParts } from "./repair/repair.ts";
@@ -68,6 +69,7 @@ export interface ReplicaParts {
   readonly queue: ApplyQueue;
   readonly health: Health;
   readonly audits: Audits;
+  readonly replayCheck: ReplayCheck;
   readonly doubts: Doubts;
   readonly orders: StopOrders;
   readonly repair: Repair;
@@ -173,7 +175,7 @@ function createStateKeepers(
     Pick<ApplyQueueParts, "dispatcher"> &
     Pick<CheckpointParts, "snapshotRequests">,
   durable: DurableState,
-): Pick<ReplicaParts, "checkpoints" | "queue" | "repair" | "doubts" | "orders"> {
+): Pick<ReplicaParts, "checkpoints" | "queue" | "repair" | "replayCheck" | "doubts" | "orders"> {
   const { context, applier, health, dispatcher, membershipHistory, audits, view, batcher, watches } = parts;
   const agreement = new SkipAgreement(context, durable);
   const queue = new ApplyQueue({
@@ -183,7 +185,7 @@ function createStateKeepers(
     agreement,
     dispatcher,
     membershipHistory,
-    mayApply: (slot) => replayCheck?.mayApply(slot) !== false,
+    mayApply: (slot) => replayCheck.mayApply(slot),
     onFailure: (failure) => repair.callFailed(failure),
     onSkipped: (slot) => repair.skipped(slot),
     onJoined: (slot) => checkpoints.request(slot, "join"),
@@ -191,7 +193,7 @@ function createStateKeepers(
   const checkpoints = new Checkpoints(
     {
       ...parts,
-      isSuspect: () => !health.isIntact || audits.isSuspect || doubts.isInDoubt || replayCheck?.isPending === true,
+      isSuspect: () => !health.isIntact || audits.isSuspect || doubts.isInDoubt || replayCheck.isPending,
       onSaved: (slot) => {
         agreement.checkpointed(slot);
         if (view.leader === context.node) audits.plan.auditAll();
@@ -200,13 +202,19 @@ function createStateKeepers(
     },
     durable,
   );
-  const replayCheck = context.applied && new ReplayCheck(context, context.applied, applier, agreement.startSlot);
+  const { startSlot } = agreement;
+  const replayCheck = new ReplayCheck({ context, view, applier, health, audits, startSlot, doubts: () => doubts });
+  watches.beforeRead = (machine) => replayCheck.beforeRead(machine);
   const doubts: Doubts = new Doubts({
     ...parts,
-    startSlot: agreement.startSlot,
+    startSlot,
+    answerers: replayCheck.answerers,
     isCurrent: () =>
-      !queue.isReplaying && health.state.kind === "well" && !audits.hasUncheckedSeal && replayCheck?.isPending !== true,
-    onChanged: () => orders.turn(context.clock.nowMs()),
+      !queue.isReplaying && health.state.kind === "well" && !audits.hasUncheckedSeal && !replayCheck.isPending,
+    onChanged: () => {
+      replayCheck.doubtChanged();
+      orders.turn(context.clock.nowMs());
+    },
     onUnreadable: () => watches.closeAll(),
     onKeeper: (slot) => checkpoints.request(slot, "keeper"),
     fetch: (difference, peer, mayGoOn) => repair.diverge(difference, peer, mayGoOn),
@@ -214,7 +222,7 @@ function createStateKeepers(
   const orders = new StopOrders({ context, view, audits, doubts, openBallot: () => batcher.openBallot });
   batcher.orders = orders;
   const repair: Repair = new Repair({ ...parts, queue, agreement, checkpoints, replayCheck, doubts, orders });
-  return { checkpoints, queue, repair, doubts, orders };
+  return { checkpoints, queue, repair, replayCheck, doubts, orders };
 }
 
 function createAudits(context: ReplicaContext, view: EngineView, applier: Applier, parts: () => ReplicaParts): Audits {
@@ -261,6 +269,7 @@ function createReads(context: ReplicaContext, view: EngineView, applier: Applier
     isLeaseValid,
     turns: context.readTurns,
     isReadable: () => parts().health.isIntact && parts().repair.halt === null,
+    beforeRead: (machine) => parts().replayCheck.beforeRead(machine),
     nextToken: nextReadToken,
     observer,
     composite: () => applier.composite,
@@ -284,9 +293,10 @@ function createUpgrades(
     composite: () => applier.composite,
     members: () => view.membership.members,
     mainMembers,
-    hasFailed: (machine) => parts().repair.failedUpgrades.has(machine),
+    findStepFailure: (machine) => parts().repair.failedUpgrades.get(machine),
+    hasUndecided: () => parts().batcher.undecidedCount > 0,
     isDisputed: () => parts().doubts.isInDoubt || applier.composite.stops?.keeper === NO_KEEPER,
-    onUnprepared: (machine, version, thrown) => parts().repair.upgradeUnprepared(machine, version, thrown),
+    onUnprepared: (machine, version, thrown) => context.report(upgradeUnprepared(context, machine, version, thrown)),
     machinesOf: (member) => directory.announcementOf(member.node, member.incarnation)?.machines ?? null,
     leader: () => view.otherLeader,
   });

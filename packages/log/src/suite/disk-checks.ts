@@ -266,6 +266,33 @@ export const DISK_CHECKS: readonly SuiteCheck<DiskSubject>[] = [
       );
     },
   ),
+  suiteCheck(
+    "writeNow, if the disk has it, creates a file, extends it with zeros, and overwrites only the given bytes",
+    ({ disk }, { ok, must, pass }) => {
+      const writeNow = disk.writeNow?.bind(disk);
+      if (writeNow === undefined) return pass();
+      const requireWritten = (file: DiskFile, release: () => void): void =>
+        file.read(
+          0,
+          10,
+          ok((bytes) => {
+            must(areEqualBytes(bytes, Uint8Array.of(0, 8, 9, 2, 3)), "other bytes were read");
+            release();
+            file.close(ok(pass));
+          }),
+        );
+      disk.claim(
+        ok((release) => {
+          writeNow("one", 2, Uint8Array.of(1, 2, 3));
+          writeNow("one", 1, Uint8Array.of(8, 9));
+          disk.open(
+            "one",
+            ok((file) => requireWritten(file, release)),
+          );
+        }),
+      );
+    },
+  ),
   suiteCheck("a read through one handle returns the bytes written through another", ({ disk }, { ok, must, pass }) => {
     disk.create(
       "one",

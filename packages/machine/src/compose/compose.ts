@@ -38,6 +38,7 @@ import { checkDefinitions } from "./definitions.ts";
 import { OldLog } from "./old-logs/log.ts";
 import { ComposedRows } from "./log-rows.ts";
 import { QueryWatches } from "./query-watches.ts";
+import { tryUpgrade } from "./upgrade-trial.ts";
 import type { LogRows } from "../rows/row-machine.ts";
 import { type RowFiles, ROWS_MISSING } from "../rows/stored-rows.ts";
 import { nextLogTimeMs } from "../contract/log-time.ts";
@@ -375,21 +376,25 @@ class ComposedMachine implements Composite {
     return { machine, version, image };
   }
 
+  tryUpgrade(activation: Activation): void {
+    tryUpgrade(this.#activeMachines, activation);
+  }
+
   image(): Image {
     return compositeImage(this, this.#oldLog ?? this.#activeMachines, this.#noteImageFault, this.#rows.tables);
   }
 
-  freezeMachines(all: boolean): readonly FrozenMachine[] {
+  freezeMachines(all: boolean, only?: string): readonly FrozenMachine[] {
     if (this.#oldLog !== null) return [];
     const isDisputed = (account: ActiveMachine["account"]): boolean => account !== null && this.stops.keeper !== null;
     const machines: FrozenMachine[] = this.#activeMachines.all
-      .filter(
-        ({ definition, account }) => all || isDisputed(account) || this.#settings.auditedOften.has(definition.name),
+      .filter(({ definition: { name }, account }) =>
+        only === undefined ? all || isDisputed(account) || this.#settings.auditedOften.has(name) : name === only,
       )
       .map((active) => ({
         name: active.definition.name,
         image: createFaultReportingImage(active, this.#noteImageFault),
-        parts: this.#rows.isWhole ? this.#freezeParts(active) : null,
+        parts: this.#rows.isWhole && only === undefined ? this.#freezeParts(active) : null,
         sums: this.#rows.freezeSums(active),
         tally: active.account?.tally,
       }));

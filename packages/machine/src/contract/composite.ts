@@ -120,8 +120,9 @@ export interface Composite {
    * the images.
    *
    * @param all - whether to include the sessions, and the machines that are not `auditedOften`.
+   * @param only - the one machine to freeze instead, without its parts.
    */
-  freezeMachines?(all: boolean): readonly FrozenMachine[];
+  freezeMachines?(all: boolean, only?: string): readonly FrozenMachine[];
   /** The machines of the application that the log has stopped, because their replicas differ. */
   readonly stops?: MachineStops;
   /** Decides which commands of a batch are valid. Absent or null if the program has no machine of the application. */
@@ -167,6 +168,8 @@ export interface Composite {
    * @param logVersion - the version of "session", if the same batch activates one.
    */
   activation(machine: string, version: number, logVersion?: number): Activation;
+  /** Runs the `upgrade` that `activation` would cause on a copy of its machine, and throws what that throws. Changes nothing. */
+  tryUpgrade?(activation: Activation): void;
   /** The revision of the last step; 0 before the first one. */
   readonly revision: number;
   readonly logTimeMs: number;

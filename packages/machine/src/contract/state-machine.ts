@@ -51,8 +51,8 @@ export interface StateMachine<S extends Shape>
   image(): Image;
   /**
    * Converts the state from the previous version to `at.version`, which comes into force with this
-   * step. It is called for each version in order, without gaps. If it throws, the replica stops,
-   * since it cannot apply any later step. By default, the state stays as it is.
+   * step. It is called for each version in order, without gaps. The leader first calls it on a copy, which it restores from
+   * `image`. If that throws, the old version stays in force. By default, the state stays as it is.
    *
    * @param input - what `upgradeInput` returned on the leader. Absent for all but the last of several
    * versions that come into force together, and in the stored entries of Quorate 0.1.0.

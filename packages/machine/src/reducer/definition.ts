@@ -197,8 +197,8 @@ export interface ReducerFunctions<
    * Converts a state from the previous version to `version`, when `version` comes into force. It
    * gets a copy of the state, and may change it. By default, the state stays as it is.
    *
-   * If it throws, the nodes log `UPGRADE_FAILED`, and the old version stays in force until they run a
-   * corrected release. A keyed machine converts each room when it is next used; if it throws then,
+   * The leader calls it once more beforehand. If it throws, the leader logs `UPGRADE_FAILED`, and the old version stays in
+   * force until the nodes run a corrected release. A keyed machine converts each room when it is next used; if it throws then,
    * the commands of that room fail with `MACHINE_FAULT`.
    */
   upgrade?(state: State, version: number): State | NonNullable<Next>;

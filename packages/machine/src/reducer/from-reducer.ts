@@ -221,6 +221,11 @@ class ReducerMachine<State, Command, Result, Query, Answer>
     this.#reducer.send(this.#current, at);
   }
 
+  /** See `ExtendedMachine`. */
+  copyForTrial(): ReducerMachine<State, Command, Result, Query, Answer> {
+    return new ReducerMachine(this.#reducer, this.#current);
+  }
+
   upgrade(at: At): void {
     this.#replaceState(this.#reducer.upgrade(this.#current.state, at.version));
   }

@@ -230,7 +230,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
    */
   upgrade(state: State, version: number, time?: EntryTime): TimedState<State> {
     if (this.#definition.upgrade === undefined) return this.timed(state, version);
-    // If `upgrade` throws, all replicas stop. So it gets a copy, which it may change.
+    // If `upgrade` throws, the old state stays in use. So it gets a copy, which it may change.
     const copy = this.rules.thaw(state, this.#stepGuard);
     const next = this.#call("upgrade", () => this.#definition.upgrade!(copy, version), time);
     try {

@@ -60,6 +60,8 @@ interface ExtendedMachine extends StateMachine<Shape> {
   restartTimer?(version: number): void;
   /** Returns the keys whose timer is known to be off although they are due. That of a reducer is empty. Not for steps. */
   listStoppedTimers?(version: number): readonly string[];
+  /** Returns a machine with the same immutable state, which is cheaper than a restore. */
+  copyForTrial?(): StateMachine<Shape>;
   /** See `invariants.ts`. */
   assertInvariants?(position: CheckedPosition): void;
   /** The rough size of a state that has no rows, without its history. */

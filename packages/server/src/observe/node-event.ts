@@ -82,7 +82,7 @@ export type NodeEvent =
   | { readonly kind: "history-shortened"; readonly what: string }
   /** Disk space is short, and the command that drops old revisions has failed. The node tries again. */
   | { readonly kind: "history-not-shortened"; readonly what: string }
-  /** A replay could change a result unnoticed: Node.js has another version, or the file `applied` is unusable. */
+  /** A replay could change a result unnoticed: Node.js has another version, or the file `applied` or `acknowledged` is unusable. */
   | { readonly kind: "replay-unchecked"; readonly what: string }
   /** The wall clock of a node differs from the majority, or no majority agrees. */
   | { readonly kind: "clock-wrong"; readonly what: string }

@@ -8,6 +8,7 @@ const LOG_FOLDER = "wal/";
 export class ObservedDisk implements Disk {
   readonly syncs: Histogram = new Histogram();
   readonly readNow: Disk["readNow"];
+  readonly writeNow: Disk["writeNow"];
   /** Called at the end of each durable write to the log. */
   onWrite: () => void = () => undefined;
   readonly #disk: Disk;
@@ -23,6 +24,7 @@ export class ObservedDisk implements Disk {
   constructor(disk: Disk) {
     this.#disk = disk;
     this.readNow = disk.readNow?.bind(disk);
+    this.writeNow = disk.writeNow?.bind(disk);
   }
 
   /**

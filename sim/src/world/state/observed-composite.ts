@@ -84,6 +84,10 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.activation(machine, version, logVersion);
   }
 
+  tryUpgrade(activation: Activation): void {
+    this.inner.tryUpgrade?.(activation);
+  }
+
   step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void, place?: BatchPlace): void {
     const began = (): void => this.#observer.began?.(batch, place?.slot ?? 0);
     began();
@@ -189,8 +193,8 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.auditedChanges ?? 0;
   }
 
-  freezeMachines(all: boolean): readonly FrozenMachine[] {
-    return this.inner.freezeMachines?.(all) ?? [];
+  freezeMachines(all: boolean, only?: string): readonly FrozenMachine[] {
+    return this.inner.freezeMachines?.(all, only) ?? [];
   }
 
   image(): Image {

@@ -63,7 +63,7 @@ function start({
     composite: () => composite,
     members: () => members,
     mainMembers: () => main,
-    hasFailed: () => hasFailed,
+    findStepFailure: () => (hasFailed ? "a mistake" : undefined),
     machinesOf: ({ node }) => (node === 1 ? composite.machines : releaseOf(releases[node])),
     leader: () => 0,
   } as never);
@@ -129,7 +129,7 @@ test("an operator learns that all is active, who lacks a version, or that the up
     [{ inForce: 2 }, /^active$/],
     [{ releases: { 2: 2, 3: 1 } }, /jobs 2, because node 3 may run an older release.*--force/],
     [{ inForce: 2, releases: { 2: 3, 3: 3 } }, /jobs 3, .*Node 1 leads/],
-    [{ hasFailed: true }, /"upgrade" has failed/],
+    [{ hasFailed: true }, /"upgrade" has failed for jobs 2: a mistake/],
     // The answer waits until the main group has started.
     [{ main: null }, /^$/],
   ] as const) {
@@ -141,11 +141,17 @@ test("an operator learns that all is active, who lacks a version, or that the up
   }
 });
 
-test("machines are activated for the version of sessions that the same batch activates", () => {
+test("a new machine is activated for the version of sessions that the same batch activates, and an upgrade follows at once", () => {
   const { upgrades, composite } = start({ members: membersOf([1]) });
-  composite.machines.push({ name: "session", versionMin: 1, versionMax: 3 });
+  composite.machines!.push(
+    { name: "new", versionMin: 1, versionMax: 1 },
+    { name: "session", versionMin: 1, versionMax: 3 },
+  );
+  composite.activation = (machine, version, logVersion) => ({ machine, version, logVersion });
   assert.deepEqual(upgrades.turn(0), [
-    ["jobs", 2, 3],
-    ["session", 3, 3],
+    { machine: "new", version: 1, logVersion: 3 },
+    { machine: "session", version: 3, logVersion: 3 },
   ]);
+  composite.versions.set("new", 1).set("session", 3);
+  assert.deepEqual(upgrades.turn(20), [{ machine: "jobs", version: 2, logVersion: undefined }]);
 });

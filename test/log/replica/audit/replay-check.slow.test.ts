@@ -3,14 +3,18 @@ import { test } from "node:test";
 import type { QuorateError } from "@quorate/base";
 import { compose, type Composite, fromReducer } from "@quorate/machine";
 import { type ClusterOptions, MemoryCluster, wordsDefinition } from "../../memory-cluster.ts";
+import { withLogVersion } from "../../../machine/begun.ts";
 
-/** A program whose results are higher by `bonus`. It has no seals, as if its state were too large for frequent audits. */
+/**
+ * A program whose results are higher by `bonus`. It has no seals, as if its state were too large for frequent audits.
+ * Its log stays at a version that stops no machine, so the words stand for Quorate's own machines too.
+ */
 function program(nodeJs: string, bonus: number): Partial<ClusterOptions> {
   const words = fromReducer({
     ...wordsDefinition,
     apply: (state, [, word], { revision }) => [[...state, { word: word + bonus, revision, owner: 0 }], bonus],
   });
-  const machine = (): Composite => compose([words], { auditedOften: ["words"] });
+  const machine = (): Composite => withLogVersion(compose([words], { auditedOften: ["words"] }), 11);
   return { nodeJs, machine, transport: withoutAudits };
 }
 

@@ -385,7 +385,7 @@ test("a failed call closes the watches if they may have seen its effects, and a 
   const effectsOf = ({ during = "apply", canResume = true, ranTo = 1 }) => {
     const { repair, calls } = start();
     repair.callFailed(Object.assign(failureOf(1, during), { ranTo, resume: canResume ? nothing : null }));
-    return [...calls.take("close"), ...repair.failedUpgrades];
+    return [...calls.take("close"), ...repair.failedUpgrades.keys()];
   };
   assertCases(effectsOf, [
     [{}, []],

@@ -1,5 +1,11 @@
-import { nameNodes, QuorateError } from "@quorate/base";
-import { type Activation, type Composite, SESSION_MACHINE, type SupportedMachine } from "@quorate/machine";
+import { describeThrown, nameNodes, QuorateError } from "@quorate/base";
+import {
+  type Activation,
+  belongsToApplication,
+  type Composite,
+  SESSION_MACHINE,
+  type SupportedMachine,
+} from "@quorate/machine";
 import { type Ballot, type Member, type Members, quorumOf } from "@quorate/paxos";
 import type { Done } from "../../disk/disk.ts";
 import { noLeader } from "../../errors.ts";
@@ -19,11 +25,13 @@ export interface UpgradeContext {
   readonly upgradesAutomatically: boolean;
   composite(): Composite;
   members(): Members;
-  /** Whether an upgrade of `machine` has failed in this process, so that it is not proposed again. */
-  hasFailed?(machine: string): boolean;
+  /** Why the step of an upgrade of `machine` has failed in this process, which does not propose it again. */
+  findStepFailure?(machine: string): string | undefined;
+  /** Whether this leader has proposed batches that it has not applied yet. */
+  hasUndecided?(): boolean;
   /** Whether this state may be wrong. A new version would then keep the old code from replaying the log (stop rules 5 and 8). */
   isDisputed?(): boolean;
-  /** Called if a machine throws while it makes its initial state, or the input of its upgrade. */
+  /** Called if a machine throws while it makes its initial state or the input of its upgrade, or in the dry run. */
   onUnprepared(machine: string, version: number, thrown: unknown): void;
   /** See `ReplicaContext.mainMembers`. */
   mainMembers(): Members | null;
@@ -45,6 +53,8 @@ export interface PendingUpgrade {
    * announced nothing yet.
    */
   readonly lacking: readonly number[];
+  /** The versions that the leader does not activate, because their machine has thrown this error. */
+  readonly failures: readonly { readonly machine: string; readonly version: number; readonly error: string }[];
 }
 
 /**
@@ -64,6 +74,7 @@ const UPGRADE_CHECK_MS = 10;
  */
 const IDLE_CHECK_MS = 1_000;
 const NO_ACTIVATIONS: readonly Activation[] = [];
+const NO_FAILURES: ReadonlyMap<string, string> = new Map();
 
 /** An operator's call of `activate`. */
 interface ActivationRequest {
@@ -71,8 +82,18 @@ interface ActivationRequest {
   readonly done: Done;
 }
 
-/** Activates new versions of state machines while this node leads. */
+/**
+ * Activates new versions of state machines while this node leads.
+ *
+ * An `upgrade` that throws in its step halts the group until every member has renounced that step (rule 28). So the leader
+ * first runs that of a machine of the application on a copy, and proposes no version that fails this dry run:
+ * 1. The log's own version comes first, because its rules decide what a machine may do.
+ * 2. The leader holds back commands until it has applied its batches. So the copy has the state that the step will meet.
+ * 3. It makes the dry run, and proposes the activation in the same turn.
+ */
 export class Upgrades {
+  /** Whether the leader must propose nothing, because a dry run waits for its undecided batches. */
+  holdsBatches = false;
   readonly #context: UpgradeContext;
   #openBallot: Ballot = 0;
   /** False if this node does not lead, or if all versions that it supports are in force. */
@@ -85,6 +106,12 @@ export class Upgrades {
   dueMs: number = Infinity;
   #proposedMs = -Infinity;
   #activationRequests: ActivationRequest[] = [];
+  /** The activations of the last proposal. */
+  #proposed: readonly MachineVersion[] = [];
+  /** By machine: what it has thrown before a proposal. Only an operator's `activate` makes this process try again. */
+  #failures: ReadonlyMap<string, string> = NO_FAILURES;
+  /** The dry runs that have passed are not repeated. A slow one may cost the leadership, and would do so in every term. */
+  #passed: readonly MachineVersion[] = [];
 
   constructor(context: UpgradeContext) {
     this.#context = context;
@@ -104,6 +131,7 @@ export class Upgrades {
   /** Refuses the waiting calls of `activate`, since only the leader can serve them. */
   stopLeading(): void {
     this.#openBallot = 0;
+    this.holdsBatches = false;
     this.#mustCheckForUpgrades = false;
     const { group, callbacks, leader } = this.#context;
     for (const { done } of this.#activationRequests.splice(0))
@@ -119,13 +147,15 @@ export class Upgrades {
     this.#mustCheckForUpgrades = true;
     this.#nextCheckMs = -Infinity;
     this.#proposedMs = -Infinity;
+    this.#failures = NO_FAILURES;
     this.#activationRequests.push({ force, done });
   }
 
   /** Returns the versions that the next batch must activate; usually none. Call once per turn. */
   turn(nowMs: number): readonly Activation[] {
     this.dueMs = this.#mustCheckForUpgrades ? this.#nextCheckMs : Infinity;
-    if (nowMs < this.dueMs) return NO_ACTIVATIONS;
+    if (nowMs < this.dueMs && !this.holdsBatches) return NO_ACTIVATIONS;
+    this.holdsBatches = false;
     this.#nextCheckMs = nowMs + UPGRADE_CHECK_MS;
     this.dueMs = Infinity;
     const composite = this.#context.composite();
@@ -134,7 +164,8 @@ export class Upgrades {
       this.#answerActivationRequests();
       return NO_ACTIVATIONS;
     }
-    if (nowMs - this.#proposedMs < ACTIVATION_RETRY_MS) {
+    const isOnItsWay = this.#proposed.some(([machine, version]) => (composite.versions.get(machine) ?? 0) < version);
+    if (isOnItsWay && nowMs - this.#proposedMs < ACTIVATION_RETRY_MS) {
       this.dueMs = this.#nextCheckMs;
       return NO_ACTIVATIONS;
     }
@@ -143,24 +174,53 @@ export class Upgrades {
       this.#answerActivationRequests();
       return NO_ACTIVATIONS;
     }
-    const versions = this.#allowedVersions().filter(([machine]) => this.#context.hasFailed?.(machine) !== true);
+    const versions = this.#allowedVersions().filter(([machine]) => this.#findFailure(machine) === undefined);
     if (versions.length === 0) {
       this.dueMs = nowMs + IDLE_CHECK_MS;
       if (this.#context.mainMembers() !== null) this.#answerActivationRequests();
       return NO_ACTIVATIONS;
     }
-    this.#proposedMs = nowMs;
     this.dueMs = this.#nextCheckMs;
+    const activations = this.#prepare(composite, versions);
+    this.#proposedMs = nowMs;
+    this.#proposed = activations.map(({ machine, version }) => [machine, version]);
+    return activations;
+  }
+
+  /** Returns the activations of those `versions` that may be proposed now. */
+  #prepare(composite: Composite, versions: readonly MachineVersion[]): readonly Activation[] {
     const logVersion = versions.find(([machine]) => machine === SESSION_MACHINE)?.[1];
-    return versions.flatMap(([machine, version]) => {
+    const untried = versions.filter(
+      ([machine, version]) =>
+        composite.versions.has(machine) &&
+        machine !== SESSION_MACHINE &&
+        belongsToApplication(machine) &&
+        !this.#passed.some((each) => each[0] === machine && each[1] === version),
+    );
+    this.holdsBatches = untried.length > 0 && logVersion === undefined && this.#context.hasUndecided?.() === true;
+    if (this.holdsBatches) return NO_ACTIVATIONS;
+    return versions.flatMap((each) => {
+      const [machine, version] = each;
+      const needsDryRun = untried.includes(each);
+      if (needsDryRun && logVersion !== undefined) return [];
       try {
-        return [composite.activation(machine, version, logVersion)];
+        const activation = composite.activation(machine, version, logVersion);
+        if (needsDryRun) {
+          composite.tryUpgrade?.(activation);
+          this.#passed = [...this.#passed, each];
+        }
+        return [activation];
       } catch (thrown) {
         // If the leader stopped, each of its successors would stop too.
+        this.#failures = new Map(this.#failures).set(machine, describeThrown(thrown));
         this.#context.onUnprepared(machine, version, thrown);
         return [];
       }
     });
+  }
+
+  #findFailure(machine: string): string | undefined {
+    return this.#failures.get(machine) ?? this.#context.findStepFailure?.(machine);
   }
 
   /** The upgrade that is pending; null if there is none, or if this node does not lead. */
@@ -181,6 +241,10 @@ export class Upgrades {
     return {
       versions: newer.map(([machine, version]) => `${machine} ${version}`).join(", "),
       lacking: [...new Set(lacking.map(({ member }) => member.node))],
+      failures: newer.flatMap(([machine, version]) => {
+        const error = this.#findFailure(machine);
+        return error === undefined ? [] : { machine, version, error };
+      }),
     };
   }
 
@@ -255,14 +319,15 @@ export class Upgrades {
   }
 
   /** Returns an error that names the nodes which lack the versions. */
-  #createNotActiveError({ versions, lacking }: PendingUpgrade): QuorateError {
+  #createNotActiveError({ versions, lacking, failures }: PendingUpgrade): QuorateError {
     const { group, node } = this.#context;
     if (this.#context.isDisputed?.() === true) {
       const why = `group ${group} cannot activate ${versions} until its replicas have the same state again. See: quorate status`;
       return new QuorateError("NOT_ACTIVE", why, { outcome: "not-applied", detail: { group, versions, nodes: "" } });
     }
-    if (lacking.length === 0) {
-      const why = `group ${group} cannot activate ${versions}, because "upgrade" has failed. The log of node ${node} says why. Start a corrected release`;
+    if (failures.length > 0 || lacking.length === 0) {
+      const errors = failures.map(({ machine, version, error }) => `for ${machine} ${version}: ${error}`).join("; ");
+      const why = `group ${group} cannot activate ${versions}, because "upgrade" has failed ${errors}. Start a corrected release`;
       return new QuorateError("NOT_ACTIVE", why, { outcome: "not-applied", detail: { group, versions, nodes: "" } });
     }
     const advice = lacking.includes(node)

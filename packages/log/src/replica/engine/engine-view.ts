@@ -45,6 +45,12 @@ export class EngineView {
     return [...voters, ...nonVoters].map(({ node }) => node).filter((node) => node !== this.#node);
   }
 
+  /** Whether no other replica computes the results before this one's callers rely on them (stop rule 10). */
+  get isOnlyVoter(): boolean {
+    const { voters } = this.membership.members;
+    return voters.length === 1 && voters[0]!.node === this.#node;
+  }
+
   /** The same as `otherLeader`, but names the successor already while it campaigns. */
   findLeaderHint(nowMs: number): number {
     return this.otherLeader || (nowMs - this.leaderSinceMs < SUCCESSOR_MS_MAX ? this.successor : 0);

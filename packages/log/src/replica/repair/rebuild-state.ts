@@ -4,6 +4,7 @@ import type { Entry } from "@quorate/paxos";
 import type { Done } from "../../disk/disk.ts";
 import { logCorrupt, unreadableImage } from "../../errors.ts";
 import { Applier } from "../apply/applier.ts";
+import type { ReplayComparison } from "../audit/replay-comparison.ts";
 import type { StoredState } from "../../store/group-store.ts";
 import type { Pin } from "../../store/snapshot-chain.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
@@ -20,6 +21,8 @@ export interface Rebuild {
   readonly slotTo: number;
   skippedIn(slot: number): readonly number[];
   isWanted(): boolean;
+  /** Gets the state after each entry. */
+  readonly comparison?: ReplayComparison | undefined;
 }
 
 /** Builds the state after `slotTo` anew from the newest snapshot and the log, as a restart would. See `Restored.release`. */
@@ -86,6 +89,7 @@ function applyInSteps(
     while (count < entries.length && (count === 0 || clock.nowMs() < untilMs)) {
       const entry = entries[count++]!;
       applier.apply(entry, rebuild.skippedIn(entry.slot));
+      rebuild.comparison?.entryApplied(entry.slot, applier.composite);
     }
   } catch (thrown) {
     if (thrown instanceof QuorateError) return done(thrown, undefined);

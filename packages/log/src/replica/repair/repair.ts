@@ -43,14 +43,13 @@ import {
   rowsLost,
   stuckAtCall,
   takesSnapshot,
-  upgradeUnprepared,
   waitsForResources,
 } from "../apply/halt-errors.ts";
 import type { Doubts } from "../stops/doubts.ts";
 import type { StopOrders } from "../stops/stop-orders.ts";
 import { Lending } from "./lending.ts";
-import { rebuildState } from "./rebuild-state.ts";
-import type { ReplayCheck } from "../audit/replay-check.ts";
+import { type Rebuild, rebuildState } from "./rebuild-state.ts";
+import type { Refutation, ReplayCheck } from "../audit/replay-check.ts";
 import type { SkipAgreement } from "../apply/skip-agreement.ts";
 
 /** A member whose disk is slow asks its peers after this time. The pause then doubles. */
@@ -140,8 +139,8 @@ export class Repair {
   #ledDifferingPeers = false;
   /** Why this replica serves no requests; null while it does, or while they may still wait. */
   halt: QuorateError | null = null;
-  /** The machines whose upgrade was skipped. This process does not propose it again. */
-  readonly failedUpgrades: Set<string> = new Set();
+  /** By machine: why the step of its upgrade has failed. This process does not propose it again. */
+  readonly failedUpgrades: Map<string, string> = new Map();
 
   constructor(parts: RepairParts) {
     const { appliedTo, composite } = parts.applier;
@@ -188,36 +187,29 @@ export class Repair {
 
   /** Must be called after each entry. */
   entryApplied(slot: number): void {
-    const { replayCheck, audits, health, doubts } = this.#parts;
-    const kind = health.isBroken || doubts.isRefuted ? null : (replayCheck?.entryApplied() ?? null);
-    if (kind === null) return;
-    const slots = { slotFrom: Math.min(audits.agreedTo + 1, slot), slotTo: slot };
-    const { stops } = doubts;
-    const machines = (stops?.listTallies() ?? []).flatMap(([machine]) =>
-      stops!.findLastSlot(machine) > 0 ? machine : [],
-    );
+    const { replayCheck, audits, health } = this.#parts;
+    const refutation = health.isBroken ? null : (replayCheck?.entryApplied() ?? null);
+    if (refutation !== null) this.#refute(refutation, slot, audits.confirmed.revision + 1);
+  }
+
+  #refute({ kind, machines }: Refutation, slotTo: number, revisionFrom: number): void {
+    const { audits, doubts } = this.#parts;
+    const slots = { slotFrom: Math.min(audits.agreedTo + 1, slotTo), slotTo };
     if (kind === "unchecked" || machines.length === 0) this.diverge({ kind, machine: "", ...slots }, 0);
-    else
-      doubts.raise({ kind, machines, ...slots, revisionFrom: audits.confirmed.revision + 1, peer: 0, witnesses: [] });
+    else doubts.raise({ kind, machines, ...slots, revisionFrom, peer: 0, witnesses: [] });
   }
 
   /** Must be called when the replica is closed. */
   close(): void {
-    if (!this.#parts.health.isBroken && !this.#parts.doubts.isInDoubt) this.#parts.replayCheck?.close();
+    if (!this.#parts.health.isBroken) this.#parts.replayCheck?.close();
   }
 
   callFailed(failure: CallFailure): void {
     const { context, watches, counters } = this.#parts;
     if (failure.resume === null || failure.ranTo > failure.call.index) watches.closeAll();
-    if (failure.call.during === "upgrade") this.failedUpgrades.add(failure.call.machine);
+    if (failure.call.during === "upgrade") this.failedUpgrades.set(failure.call.machine, failure.message);
     counters.add("steps-failed");
     context.report(callFailed(context, failure));
-  }
-
-  upgradeUnprepared(machine: string, version: number, thrown: unknown): void {
-    const { context } = this.#parts;
-    this.failedUpgrades.add(machine);
-    context.report(upgradeUnprepared(context, machine, version, thrown));
   }
 
   skipped(slot: number): void {
@@ -238,7 +230,7 @@ export class Repair {
     const { context, health, counters } = this.#parts;
     if (health.isBroken) return;
     if (!mayGoOn) counters.add("diverged");
-    this.#parts.replayCheck?.diverged(difference.kind === "unchecked");
+    if (!mayGoOn) this.#parts.replayCheck?.diverged(difference.kind === "unchecked");
     this.#wait = null;
     const search = new DifferenceSearch(
       this.#parts,
@@ -272,6 +264,7 @@ export class Repair {
     health.snapshotInstalled();
     queue.snapshotInstalled();
     audits.reset();
+    this.#parts.replayCheck?.snapshotInstalled();
     doubts.snapshotInstalled();
     digests.reset(applier.appliedTo, applier.composite.digest);
   }
@@ -417,8 +410,8 @@ export class Repair {
     search.turn(nowMs);
     if (!wait.isReported) {
       const { kind, slotFrom, slotTo } = search.difference;
-      const cause =
-        kind === "unchecked" ? replayCheck?.describeRefusal(slotTo) : replayCheck?.describeOtherNodeJs(slotFrom);
+      const nodeJs = replayCheck?.nodeJs;
+      const cause = kind === "unchecked" ? nodeJs?.describeRefusal(slotTo) : nodeJs?.describeOtherNodeJs(slotFrom);
       this.halt = diverged(context, search.difference, cause, mayGoOn);
     }
     if (!search.isComplete) return;
@@ -560,16 +553,18 @@ export class Repair {
     const isWanted = (): boolean =>
       !inbox.isClosed && (health.isTorn || health.lacksRows) && applier.appliedTo === slotTo;
     const skippedIn = (slot: number): readonly number[] => agreement.skippedIn(slot);
+    const comparison = this.#parts.replayCheck?.compareRebuild();
+    const rebuild = { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted, comparison };
     this.#isRebuilding = true;
     const finish = (error: QuorateError | null, rebuilt?: StoredState & Pin): void =>
       inbox.add(() => {
         this.#isRebuilding = false;
-        if (isWanted()) this.#finishRebuild(error, rebuilt!, slotTo, nowMs);
+        if (isWanted()) this.#finishRebuild(error, rebuilt!, rebuild, nowMs);
         rebuilt?.release();
       });
     const begin = (error: QuorateError | null): void => {
       if (error !== null || !isWanted()) finish(error);
-      else rebuildState(context, { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted }, finish);
+      else rebuildState(context, rebuild, finish);
     };
     // A cold state restores without reading the damaged block, and would only fail at it again.
     if (health.state.kind === "damaged")
@@ -599,7 +594,8 @@ export class Repair {
     if (!hasBegun) done(damage);
   }
 
-  #finishRebuild(error: QuorateError | null, rebuilt: StoredState, slotTo: number, beganMs: number): void {
+  #finishRebuild(error: QuorateError | null, rebuilt: StoredState, rebuild: Rebuild, beganMs: number): void {
+    const { slotTo, comparison } = rebuild;
     const { context, applier, health, audits, watches, checkpoints, counters } = this.#parts;
     const nowMs = context.clock.nowMs();
     const restMs = Math.min(REST_FACTOR * (nowMs - beganMs), health.state.kind === "damaged" ? REST_MS_MAX : 0);
@@ -621,6 +617,8 @@ export class Repair {
     audits.plan.stateReplaced();
     this.#parts.doubts.stateRebuilt();
     counters.add("states-rebuilt");
+    const refutation = comparison === undefined ? null : this.#parts.replayCheck!.stateRebuilt(comparison);
+    if (refutation !== null) this.#refute(refutation, slotTo, (context.store.head?.revision ?? 0) + 1);
   }
 
   #handleFailedRebuild(error: QuorateError): void {

@@ -65,6 +65,8 @@ export interface ReadContext {
   composite(): Composite;
   /** Whether the state may be read now. */
   isReadable(): boolean;
+  /** See `ReplayCheck.beforeRead`. */
+  beforeRead?(machine: string): QuorateError | null;
   appliedTo(): number;
   leader(): number;
   /**
@@ -340,6 +342,8 @@ export class Reads {
     const composite = this.#context.composite();
     let bytes: Uint8Array;
     try {
+      const refusal = this.#context.beforeRead?.(read.machine);
+      if (refusal) throw refusal;
       if (composite.rows?.isWhole === false) bytes = this.#queryCold(composite, read);
       else bytes = composite.query(read.machine, read.query, read.waitsUpTo);
     } catch (thrown) {

@@ -75,6 +75,7 @@ class LiveWatch implements Watcher<Uint8Array> {
     this.#late = null;
     this.revision = late === null ? undefined : 0;
     try {
+      if (late === null) this.#watches.requireReadable(this.#machine);
       return late?.() ?? this.#watches.pull(this, this.machineWatcher, bytesMax);
     } catch (thrown) {
       if (thrown instanceof Later) this.#await(thrown as Later<readonly Uint8Array[]>);
@@ -106,6 +107,8 @@ class LiveWatch implements Watcher<Uint8Array> {
  * whenever its socket can send more, so no events are queued here.
  */
 export class Watches {
+  /** See `ReplayCheck.beforeRead`. Set once, after the parts of the replica are made. */
+  beforeRead: ((machine: string) => QuorateError | null) | null = null;
   readonly #group: number;
   readonly #limits: LogLimits;
   readonly #callbacks: CallbackQueue;
@@ -226,6 +229,11 @@ export class Watches {
     }
   }
 
+  requireReadable(machine: string): void {
+    const refusal = this.beforeRead?.(machine);
+    if (refusal) throw refusal;
+  }
+
   notify(watch: LiveWatch): void {
     this.#callbacks.add(watch.wake, null, undefined);
   }
@@ -261,6 +269,7 @@ export class Watches {
     wake.later = () => this.#unhurried.add(watch);
     pending.waitsUpTo ??= composite.revision;
     try {
+      this.requireReadable(pending.machine);
       watch.machineWatcher = composite.watch(pending.machine, pending.request, wake, pending.waitsUpTo);
     } catch (thrown) {
       if (thrown === KEY_RESERVED) return "reserved";

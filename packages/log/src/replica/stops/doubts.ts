@@ -19,6 +19,7 @@ import { Claim } from "../../transport/fault-messages.ts";
 import type { Applier } from "../apply/applier.ts";
 import type { Difference } from "../apply/halt-errors.ts";
 import type { Audits, Dissent } from "../audit/audits.ts";
+import type { Answerer } from "../context/applied-file.ts";
 import type { Counters } from "../context/counters.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 import type { EngineView } from "../engine/engine-view.ts";
@@ -39,6 +40,8 @@ export interface DoubtParts {
   readonly counters: Counters;
   /** The highest slot that the disk knew when the replica started. */
   readonly startSlot: number;
+  /** What the previous process knew. The checkpoint from which this one starts does not show who has answered. */
+  readonly answerers: readonly Answerer[];
   /** Whether it applies entries, and has ended and checked its replay. */
   isCurrent(): boolean;
   /** Called when the doubt, an objection or a stop has changed. */
@@ -126,7 +129,17 @@ export class Doubts {
 
   /** Returns the node that has last answered for one of `machines`; 0 if that is not known. */
   findLastAnswerer(machines: readonly string[]): number {
-    return this.#terms.findProposer(Math.max(0, ...machines.map((machine) => this.#findLastSlot(machine))));
+    const node = this.#terms.findProposer(Math.max(0, ...machines.map((machine) => this.#findLastSlot(machine))));
+    return node || (this.#parts.answerers.find(([machine, last]) => last > 0 && machines.includes(machine))?.[1] ?? 0);
+  }
+
+  /** Returns what the next process needs for stop rules 4 and 6. */
+  listAnswerers(): readonly Answerer[] {
+    return (this.stops?.listTallies() ?? []).map(([machine]) => [
+      machine,
+      this.findLastAnswerer([machine]),
+      this.#hasAnswered(machine, this.#parts.audits.confirmed.slot) || this.#hadAnswered(machine),
+    ]);
   }
 
   /** Must be called after each batch that took effect, before the audits hear of it. */
@@ -147,10 +160,15 @@ export class Doubts {
     // The state with which this process began may have differed already, but not from its own record.
     const revisionFrom = Math.max(dissent.revisionFrom, kind === "replayed" ? this.#startRevision + 1 : 1);
     const found = machines.map((machine) => ({ machine, cause, revisionFrom }));
-    const answered = found.filter(({ machine }) => this.#hasAnswered(machine, slotFrom - 1));
+    const answered = found.filter(
+      ({ machine }) => this.#hasAnswered(machine, slotFrom - 1) || this.#hadAnswered(machine),
+    );
     // A process that has answered itself has the acknowledged state, whatever the others have sealed.
-    const isAcknowledged = machines.some((each) =>
-      this.#hasAnswered(each, Math.max(slotFrom - 1, this.#parts.startSlot)),
+    // So has one that has restored that state, and has not run the machine since.
+    const isAcknowledged = machines.some(
+      (each) =>
+        this.#hasAnswered(each, Math.max(slotFrom - 1, this.#parts.startSlot)) ||
+        (this.#hadAnswered(each) && this.#findLastSlot(each) === 0 && this.#installedRound < 0),
     );
     const isRefuted = this.isRefuted || kind === "replayed" || (kind === "sealed" && !isAcknowledged);
     if (this.#doubt === null) counters.add("diverged");
@@ -259,6 +277,14 @@ export class Doubts {
     for (const [machine] of replaced?.listTallies() ?? [])
       this.#earlierSlots.set(machine, Math.max(replaced!.findLastSlot(machine), this.#earlierSlots.get(machine) ?? 0));
     this.#ownStops = this.stops;
+  }
+
+  /** Whether the previous process has answered, and no audit has confirmed that since. */
+  #hadAnswered(machine: string): boolean {
+    const { answerers, audits } = this.#parts;
+    return (
+      audits.confirmed.revision === 0 && answerers.some(([name, , hasAnswered]) => name === machine && hasAnswered)
+    );
   }
 
   #findCause(kind: Dissent["kind"]): StopCause {
