@@ -24,6 +24,7 @@ const RULES = [
   67,
   68,
   70,
+  76,
 ];
 
 test("each place at which a rule is taken out, or a bug of the explorer planted, occurs exactly once in the sources", () => {

@@ -13,6 +13,7 @@ import type { Removal } from "./removal.ts";
 import { REJOIN } from "./rejoin.ts";
 import { ROWS } from "./rows.ts";
 import { GROUPED_CALLS } from "./grouped-calls.ts";
+import { REVIEWS_OF_COMMANDS } from "./reviews.ts";
 import { SESSIONS } from "./sessions.ts";
 import { STANDBY } from "./standby.ts";
 import { THRIFT } from "./thrift.ts";
@@ -34,6 +35,7 @@ export const REMOVALS: readonly Removal[] = [
   ...BEHIND,
   ...THRIFT,
   ...APPENDS,
+  ...REVIEWS_OF_COMMANDS,
   ...LEASES,
   ...GUARANTEES,
 ].sort((one, other) => (one.rule ?? 0) - (other.rule ?? 0));
