@@ -22,6 +22,12 @@ test("no minority of the clocks decides the date (rule 45)", async () => {
   await assert.rejects(start({ 2: 0 }).measure([1, 2, 3, 4]), { code: "OVERLOADED" });
 });
 
+test("a minority of the nodes tells the date if it is a quorum, as it may be with zones", async () => {
+  const { clock, majority } = start({ 2: 0, 4: 50_000, 5: 0 });
+  const bounds = await clock.finish(majority.measure([1, 2, 3, 4, 5, 6, 7, 8, 9], (nodes) => nodes.length === 4));
+  assert.deepEqual([bounds.earliestMs, bounds.latestMs], [clock.wallAheadMs, clock.wallAheadMs]);
+});
+
 test("the delay of an answer widens the bounds, and does not count as disagreement", async () => {
   assert.deepEqual(await start({ 2: 0 }, { 2: 400 }).measure(), [0, 400, 0]);
 });

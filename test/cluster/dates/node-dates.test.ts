@@ -20,7 +20,7 @@ function start({ machines = MACHINES, aheadMs = { 2: 0, 3: 0 }, main = fakeRepli
   return { ...run, dates, open };
 }
 
-test("an application without dates pays nothing for them", () => {
+test("a group that runs no code of the application pays nothing for dates", () => {
   const { clock, open } = start({ machines: MACHINES.slice(0, 1) });
   const replica = open();
   assert.deepEqual([replica.served === (replica as never), clock.timers], [true, 0]);

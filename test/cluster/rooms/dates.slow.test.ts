@@ -146,7 +146,7 @@ test("while the clocks have never agreed, a call that needs the date is not appl
   assert.ok((await sale.call({})).dateMs > 1e12);
 });
 
-test("a cluster that uses neither dates nor effects has no machines for them, and says what to add", async (t) => {
+test("a reducer that declares neither dates nor effects is told what to add, and its log has no outbox", async (t) => {
   const plain = keyed(
     fromReducer({
       name: "plain",
@@ -163,7 +163,7 @@ test("a cluster that uses neither dates nor effects has no machines for them, an
   assert.equal(await room.call("key"), "a,revision,logTimeMs,session,version");
   await assert.rejects(room.call("date"), { code: "MACHINE_FAULT", message: /add "dates: true"/ });
   await assert.rejects(room.call("send"), { code: "MACHINE_FAULT", message: /add "effects: true"/ });
-  assert.doesNotMatch(cluster.node(1).assembled.status().versions!, /date|effects/);
+  assert.doesNotMatch(cluster.node(1).assembled.status().versions!, /effects/);
 });
 
 test("a new version of a machine gets dates and effects in a rolling upgrade", async (t) => {

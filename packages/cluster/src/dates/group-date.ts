@@ -1,8 +1,17 @@
 import { checkInt, type Codec, QuorateError, showDuration, tupleCodec } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
-import { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type Reply, type SetDate } from "@quorate/machine";
+import {
+  DATE_AHEAD_MS,
+  DATE_MACHINE,
+  DATE_SLACK_MS,
+  dateMachine,
+  type Reply,
+  SESSION_MACHINE,
+  type SetDate,
+} from "@quorate/machine";
+import { quorumOf } from "@quorate/paxos";
 import type { NodeContext } from "../runtime/node-context.ts";
-import { type MajorityBounds, type MajorityClock, WRONG_MS } from "./majority-clock.ts";
+import { type MajorityBounds, type MajorityClock, settlesDate } from "./majority-clock.ts";
 
 /** The node request that asks the leader of a group for a step with the present date. */
 export const DATE_STEP_TOPIC = "date-step";
@@ -19,11 +28,12 @@ export interface GroupDateContext extends NodeContext {
   readonly nextNonce: () => number;
 }
 
-/** What the leader knows after it has set the date. Both are offsets from its monotonic clock. */
+/** What the leader knows after it has set the date. The times are offsets from its monotonic clock. */
 interface Confirmation {
   /** Null if the log has no date, because the clocks disagree. */
   readonly runningMs: number | null;
   readonly wallMs: number;
+  readonly logVersion: number | undefined;
 }
 
 /** `again`: the leader has changed, or the log has no date machine. */
@@ -33,6 +43,8 @@ type Outcome = "set" | "again" | QuorateError;
 export class GroupDate {
   /** Empty unless the date stands still. */
   problem = "";
+  /** The sessions that have a command which waits for the running attempt. */
+  readonly waitingSessions: Set<number> = new Set();
   readonly #context: GroupDateContext;
   readonly #replica: Replica;
   #confirmation: Confirmation | null = null;
@@ -115,7 +127,7 @@ export class GroupDate {
     const { runningMs } = confirmation;
     const isOff =
       runningMs === null
-        ? bounds.spreadMs <= WRONG_MS
+        ? settlesDate(bounds) || confirmation.logVersion !== this.#logVersion
         : runningMs < bounds.earliestMs - DATE_SLACK_MS || runningMs > bounds.latestMs + 2 * DATE_SLACK_MS;
     if (isOff || this.problem !== "") this.#set(() => undefined);
   }
@@ -129,13 +141,26 @@ export class GroupDate {
     return this.#confirmation !== null;
   }
 
+  /** Only a log with the rule `hasOneDate` stores the lower bound of clocks that disagree. */
+  get #logVersion(): number | undefined {
+    return this.#replica.state().versions.get(SESSION_MACHINE);
+  }
+
   get #wallOffsetMs(): number {
     const { clock } = this.#context;
     return clock.wallMs() - clock.nowMs();
   }
 
   #measure(): Promise<MajorityBounds> {
-    return this.#context.majority.measure(this.#replica.state().membership.members.voters.map(({ node }) => node));
+    const { members } = this.#replica.state().membership;
+    const isQuorum = (nodes: readonly number[]): boolean => {
+      const quorum = quorumOf(members);
+      const answered = members.voters.filter(({ node }) => nodes.includes(node));
+      const bits = answered.reduce((sum, { node, incarnation }) => sum | quorum.bit(node, incarnation), 0);
+      return quorum.isPrepareQuorum(bits) && quorum.isAcceptQuorum(bits);
+    };
+    const voters = members.voters.map(({ node }) => node);
+    return this.#context.majority.measure(voters, isQuorum);
   }
 
   #set(done: (outcome: Outcome) => void): void {
@@ -157,6 +182,7 @@ export class GroupDate {
   #finish(waiting: readonly ((outcome: Outcome) => void)[] | null, outcome: Outcome): void {
     if (waiting === null || this.#waiting !== waiting) return;
     this.#waiting = null;
+    this.waitingSessions.clear();
     for (const done of waiting) done(outcome);
   }
 
@@ -167,16 +193,17 @@ export class GroupDate {
     if (leader === 0) throw noLeader(group);
     if (leader !== node) return ask(leader, DATE_STEP_TOPIC, groupCodec.encode(group)).then(() => null);
     const wallMs = this.#wallOffsetMs;
-    const { earliestMs, latestMs, spreadMs } = await this.#measure();
+    const logVersion = this.#logVersion;
+    const bounds = await this.#measure();
     const dateOf = (offsetMs: number): number => Math.max(0, Math.floor(clock.nowMs() + offsetMs));
-    const { bytes } = await this.#submit([dateOf(earliestMs), dateOf(latestMs), spreadMs <= WRONG_MS]);
+    const { bytes } = await this.#submit([dateOf(bounds.earliestMs), dateOf(bounds.latestMs), settlesDate(bounds)]);
     const reading = dateMachine.codecs.result.decode(bytes);
-    if (reading === null) return { runningMs: null, wallMs };
+    if (reading === null) return { runningMs: null, wallMs, logVersion };
     const [runningMs, dateMs] = reading;
     const stands = `the date of group ${group} is ${showDuration(dateMs - runningMs)} ahead of the clocks. It stands still until they reach it, or until: quorate date reset`;
     if (dateMs - runningMs > DATE_AHEAD_MS && this.problem === "") this.#context.warn("date-stopped", stands);
     this.problem = dateMs - runningMs > DATE_AHEAD_MS ? stands : "";
-    return { runningMs: runningMs - clock.nowMs(), wallMs };
+    return { runningMs: runningMs - clock.nowMs(), wallMs, logVersion };
   }
 
   /** The command needs no session: it does no harm to apply it twice. */

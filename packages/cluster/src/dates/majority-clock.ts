@@ -28,6 +28,11 @@ interface Sample extends DateBounds {
   readonly node: number;
 }
 
+/** Whether the bounds can give a log its first date: a majority agrees, or the median is known. */
+export function settlesDate({ earliestMs, latestMs, spreadMs }: MajorityBounds): boolean {
+  return spreadMs <= WRONG_MS || latestMs - earliestMs <= WRONG_MS;
+}
+
 /** Reads the wall clocks of several nodes, so that no minority of them decides the date (rule 45). */
 export class MajorityClock {
   /** What is wrong with the clock of a node, as last seen. */
@@ -40,14 +45,23 @@ export class MajorityClock {
     this.#context = context;
   }
 
-  /** @throws QuorateError `OVERLOADED` if no majority of `nodes` answers. */
-  measure(nodes: readonly number[]): Promise<MajorityBounds> {
+  /**
+   * @param isQuorum - whether these nodes can run the group alone. With zones, they may be a minority. A majority of
+   * them then decides, so that the date does not stop a group that works.
+   * @throws QuorateError `OVERLOADED` if neither a majority of `nodes` answers, nor a quorum.
+   */
+  measure(
+    nodes: readonly number[],
+    isQuorum: (answered: readonly number[]) => boolean = () => false,
+  ): Promise<MajorityBounds> {
     const samples: Sample[] = [];
     let unanswered = nodes.length;
     let isImpatient = false;
     return new Promise((resolve, reject) => {
       const decide = (): void => {
-        const bounds = boundsOf(samples, Math.floor(nodes.length / 2) + 1);
+        let bounds = boundsOf(samples, Math.floor(nodes.length / 2) + 1);
+        if (bounds === null && (isImpatient || unanswered === 0) && isQuorum(samples.map(({ node }) => node)))
+          bounds = boundsOf(samples, Math.floor(samples.length / 2) + 1);
         if (bounds !== null && (bounds.spreadMs <= CLOSE_MS || isImpatient || unanswered === 0)) resolve(bounds);
         if (unanswered > 0) return;
         cancelTimer();

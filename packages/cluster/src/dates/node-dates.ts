@@ -2,10 +2,11 @@ import { QuorateError } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import { random48Bits, type Replica } from "@quorate/log";
 import { EFFECTS_MACHINE, RANGES_MACHINE } from "@quorate/keyed";
-import { DATE_MACHINE, machineNameOf, needsOf } from "@quorate/machine";
+import { belongsToApplication, DATE_MACHINE, isUrgent, machineNameOf, needsOf } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { DATE_TOPIC, dateCodec } from "@quorate/sdk";
+import { needsDate } from "../groups/group-machines.ts";
 import type { Duty } from "../runtime/duty.ts";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
@@ -16,14 +17,16 @@ import { MajorityClock, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-cloc
 const TICK_MS = 1_000;
 const TICKS_PER_CHECK = 5;
 
-/** Sets the dates of the groups that this node leads. Unless a machine uses dates, it only answers requests. */
+/** Sets the dates of the groups that this node leads. Without code of the application, it only answers requests. */
 export class NodeDates implements NodePart {
   readonly #context: NodeContext;
   readonly #groupContext: GroupDateContext;
   readonly #groups = new Map<number, GroupDate>();
   readonly #watches = new WeakMap<GroupDate, DatedWatches>();
-  /** The machines whose commands can run a reducer that uses dates. */
+  /** The machines whose commands can run code of the application. */
   readonly #commanded: ReadonlySet<string>;
+  /** Those whose commands can run a reducer that declares dates. Each such command checks for a jump of the wall clock. */
+  readonly #dated: ReadonlySet<string>;
   readonly #queried: ReadonlySet<string>;
   readonly #duty: Duty;
   #ticks = 0;
@@ -36,7 +39,10 @@ export class NodeDates implements NodePart {
     const namesOf = (need: "dates" | "datedQueries"): string[] =>
       context.machines.filter((machine) => needsOf(machine)[need]).map(({ name }) => name);
     const dated = namesOf("dates");
-    this.#commanded = new Set(dated.length === 0 ? [] : [...dated, RANGES_MACHINE, EFFECTS_MACHINE, DATE_MACHINE]);
+    const carriers = [RANGES_MACHINE, EFFECTS_MACHINE, DATE_MACHINE];
+    const own = context.machines.map(({ name }) => name).filter(belongsToApplication);
+    this.#commanded = new Set([...dated, ...own, ...carriers]);
+    this.#dated = new Set(dated.length === 0 ? [] : [...dated, ...carriers]);
     this.#queried = new Set(namesOf("datedQueries"));
   }
 
@@ -68,14 +74,15 @@ export class NodeDates implements NodePart {
 
   /** Returns `served`, whose commands and queries wait until the log has the present date. */
   serve(replica: Replica, served: ServedReplica): ServedReplica {
-    if (this.#commanded.size === 0) return served;
+    if (!needsDate(replica.group, this.#context.machines)) return served;
     const date = new GroupDate(this.#groupContext, replica);
     this.#groups.set(replica.group, date);
     this.#duty.start();
     date.confirm();
     const submit: ServedReplica["submit"] = (request, releasedTo, machine, command, done) => {
-      if (!this.#commanded.has(machineNameOf(machine)) || !date.holdsCommands)
+      if (!this.#mustWait(date, request.session, machine, command))
         return served.submit(request, releasedTo, machine, command, done);
+      if (replica.group === MAIN_GROUP && request.session !== 0) date.waitingSessions.add(request.session);
       date.beforeCommand((error) => {
         if (error === null) return submit(request, releasedTo, machine, command, done);
         done(
@@ -106,6 +113,13 @@ export class NodeDates implements NodePart {
       watch: (minRevision, machine, ...rest) =>
         (this.#queried.has(machine) ? watches : served).watch(minRevision, machine, ...rest),
     };
+  }
+
+  #mustWait(date: GroupDate, session: number, machine: string, command: Uint8Array): boolean {
+    if (date.leads) return this.#dated.size > 0 && this.#dated.has(machineNameOf(machine)) && date.holdsCommands;
+    // The main group applies the commands of a client in their order, whichever machines they are for.
+    if (date.waitingSessions.has(session) && !isUrgent(machine, command)) return true;
+    return this.#commanded.has(machineNameOf(machine)) && date.holdsCommands;
   }
 
   get #problems(): readonly string[] {

@@ -5,6 +5,7 @@ import { EntryCounts, KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quor
 import { countingLockMachine, LockCounts } from "@quorate/lock";
 import { EFFECTS_MACHINE, effectsMachine, RANGES_MACHINE, rangesMachine } from "@quorate/keyed";
 import {
+  belongsToApplication,
   type CallTracer,
   compose,
   type ComposeOptions,
@@ -54,8 +55,6 @@ export class GroupMachines {
   readonly entryCounts: EntryCounts = new EntryCounts();
   readonly lockCounts: LockCounts = new LockCounts(() => this.#options.leadsMainGroup?.() ?? false);
   readonly #options: GroupMachinesOptions;
-  /** The machines for dates and effects join the logs only if the application needs them. */
-  readonly #unneeded: readonly string[];
 
   constructor(options: GroupMachinesOptions) {
     this.#options = options;
@@ -66,11 +65,6 @@ export class GroupMachines {
       keyspaceMachine({}, this.entryCounts),
       dateMachine,
       effectsMachine({ onWork: (group) => options.onEffects?.(group), addJob }),
-    ];
-    const needs = options.machines.map(needsOf);
-    this.#unneeded = [
-      ...(needs.some(({ dates }) => dates) ? [] : [DATE_MACHINE]),
-      ...(needs.some(({ effects }) => effects) ? [] : [EFFECTS_MACHINE]),
     ];
     const given = options.machines.map((machine) =>
       machine.name === CODE_MACHINE && options.appNode !== undefined
@@ -111,6 +105,11 @@ export class GroupMachines {
     onlyIfPresent: NonNullable<ComposeOptions["onlyIfPresent"]>,
   ): Composite {
     const { skippedRequests, sessionLimits = {}, onFault, machines, tracer } = this.#options;
+    // The machines for dates and effects join a log only if the application needs them.
+    const unneeded = [
+      ...(needsDate(group, machines) ? [] : [DATE_MACHINE]),
+      ...(machines.some((machine) => needsOf(machine).effects) ? [] : [EFFECTS_MACHINE]),
+    ];
     return compose(definitions, {
       group,
       limits: sessionLimits,
@@ -118,11 +117,19 @@ export class GroupMachines {
       onFault: (fault) => onFault(group, fault),
       onUnfinished: () => this.#options.onUnfinished?.(group),
       onEvicted: (sessions) => this.#options.onEvicted?.(group, sessions),
-      onlyIfPresent: [...onlyIfPresent, ...this.#unneeded],
+      onlyIfPresent: [...onlyIfPresent, ...unneeded],
       auditedOften: machines.map(({ name }) => name),
       ...(tracer === undefined ? {} : { tracer }),
     });
   }
+}
+
+/** Returns whether code of the application may read the date in the log of `group`. */
+export function needsDate(group: number, machines: readonly MachineDefinition<Shape>[]): boolean {
+  return machines.some(
+    (machine) =>
+      needsOf(machine).dates || (belongsToApplication(machine.name) && (group === MAIN_GROUP || isKeyed(machine))),
+  );
 }
 
 /** Returns whether every node has this machine, whatever its options. */

@@ -179,6 +179,7 @@ class ComposedMachine implements Composite {
   }
 
   get needsDates(): boolean {
+    if (!this.#activeMachines.entryTime.needsStamps) return false;
     return this.#hasReducers && rulesOf(this.versions.get(SESSION_MACHINE) ?? 0).guardsReducers;
   }
 
@@ -206,10 +207,8 @@ class ComposedMachine implements Composite {
     const revisionBefore = this.revision;
     this.#step.calls.beginBatch(place);
     this.#step.review = this.reviewer?.findOutcome(batch, logTimeMs, commands, review) ?? null;
-    const { replay, entryTime, date } = this.#activeMachines;
-    entryTime.logTimeMs = this.logTimeMs;
-    // The few batches that no leader has dated, such as that of a failover, need a value that all replicas know.
-    entryTime.dateMs = dateMs ?? date?.nowMs ?? Math.floor(this.logTimeMs);
+    const { replay, entryTime } = this.#activeMachines;
+    entryTime.beginBatch(this.logTimeMs, dateMs);
     replay.isInherited = place.isInherited === true;
     try {
       for (const activation of remaining) activate(this.#step, activation);

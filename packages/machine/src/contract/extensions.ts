@@ -58,7 +58,9 @@ export interface Replay {
 export interface LogDate {
   /** Milliseconds since 1970 at the present step; null until a leader has set the date. */
   readonly nowMs: number | null;
-  /** The same for a later step, unless the date is set again. Only leaders ask. */
+  /** The latest date that a majority of the clocks is known to have reached; null if they were never compared. */
+  readonly reachedMs?: number | null;
+  /** `nowMs` for a later step, unless the date is set again. Only leaders ask. */
   dateAt?(logTimeMs: number): number | null;
   /** Returns the log time at which the date reaches `dateMs`, unless it is set again. */
   logTimeOf(dateMs: number): number;

@@ -99,6 +99,8 @@ const LOG_RULES = {
   refusesWrongClocks: { since: 12 },
   /** The leader decides which commands for the application's machines are invalid, and lists them in the batch (rule 76). */
   reviewsCommands: { since: 12 },
+  /** The clocks within a step show the date of the log, and not that of the leader (rule 45). */
+  hasOneDate: { since: 12 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

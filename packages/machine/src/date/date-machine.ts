@@ -1,5 +1,6 @@
 import { checkBoolean, checkInt, checkNull, checkNullable, checkTuple, type Codec, tupleCodec } from "@quorate/base";
 import type { LogDate } from "../contract/extensions.ts";
+import { rulesOf } from "../contract/log-rules.ts";
 import { corruptImage, recordImage, recordRestore } from "../contract/record-image.ts";
 import type { At, Image, MachineContext, MachineDefinition } from "../contract/state-machine.ts";
 import type { ActiveMachines } from "../step/active-machines.ts";
@@ -34,7 +35,7 @@ const checkOffsetMs = checkInt(-Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER
 const storedCodec: Codec<Stored> = tupleCodec(checkTuple(checkNullable(checkOffsetMs), checkDateMs));
 const nothing = tupleCodec(checkNull);
 
-/** Keeps the date of a log as an offset from log time. Only logs with a machine that uses dates have it. */
+/** Keeps the date of a log as an offset from log time. Only logs with code of the application have it. */
 export const dateMachine: MachineDefinition<DateShape> = {
   name: DATE_MACHINE,
   version: 1,
@@ -85,6 +86,10 @@ class DateMachine implements SystemMachine<DateShape>, LogDate {
     return this.dateAt(this.#log.position?.logTimeMs ?? 0);
   }
 
+  get reachedMs(): number | null {
+    return this.#floorMs === 0 ? null : this.#floorMs;
+  }
+
   dateAt(logTimeMs: number): number | null {
     return this.#offsetMs === null ? null : Math.max(this.#floorMs, Math.floor(logTimeMs) + this.#offsetMs);
   }
@@ -112,7 +117,10 @@ class DateMachine implements SystemMachine<DateShape>, LogDate {
 
   /** Moves the running date into the bounds, and no further: one of them may come from a wrong clock. */
   #set([earliestMs, latestMs, isAgreed]: SetDate, logTimeMs: number): DateReading | null {
-    if (this.#offsetMs === null && !isAgreed) return null;
+    if (this.#offsetMs === null && !isAgreed) {
+      if (rulesOf(this.#log.logVersion).hasOneDate) this.raiseTo(earliestMs);
+      return null;
+    }
     this.raiseTo(this.nowMs ?? 0);
     let runningMs = this.#offsetMs === null ? earliestMs : Math.max(earliestMs, logTimeMs + this.#offsetMs);
     if (runningMs > latestMs + DATE_SLACK_MS) runningMs = latestMs;

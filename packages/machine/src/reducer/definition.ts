@@ -35,7 +35,7 @@ export interface RoomView {
   readonly version: number;
   /**
    * The date of this step, in milliseconds since 1970. It is the same on all replicas, and never goes
-   * back. Needs `dates: true`.
+   * back. Needs `dates: true`. Except in a query, `Date.now()` shows the same date.
    */
   readonly dateMs: number;
 }

@@ -11,7 +11,6 @@ import {
   findJsonLoss,
   mistakeOfReducer,
   reasonOf,
-  STORED_WORDS,
   tupleCodec,
 } from "@quorate/base";
 import type { Effect, ExtendedDefinition, LogServices, MachineNeeds, ReducerNeeds } from "../contract/extensions.ts";
@@ -20,6 +19,7 @@ import { channelOf, LOG, QUEUE } from "../contract/routes.ts";
 import { notReady } from "../contract/refuse.ts";
 import type { MachineContext } from "../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX } from "../contract/versions.ts";
+import { dateUnknown } from "../date/missing-date.ts";
 import { explainSmallDate, isTooSmallForDate } from "../date/wrong-clock.ts";
 import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
 import { findJsonChange } from "./old-logs/strict-jobs.ts";
@@ -119,11 +119,7 @@ export class CallRoom implements Room {
 
   get dateMs(): number {
     if (!usesDates(this.#needs)) throw this.#lacksField("dateMs", "dates");
-    const dateMs = this.#log.date?.nowMs ?? null;
-    if (dateMs !== null) return dateMs;
-    notReady(
-      `${STORED_WORDS["date-unknown"]}: all nodes must run this release, and the clocks of a majority must agree`,
-    );
+    return this.#log.date?.nowMs ?? dateUnknown();
   }
 
   readonly send = <Command>(

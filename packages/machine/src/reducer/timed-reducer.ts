@@ -12,6 +12,7 @@ import {
 import type { Effect, LogServices } from "../contract/extensions.ts";
 import { rulesOf } from "../contract/log-rules.ts";
 import { DATE_BASE_MS, dueMsOfDate, isDate } from "../date/due-dates.ts";
+import { guardCallWithoutDate } from "../date/missing-date.ts";
 import { explainSmallDate, holdsTime, isInDateRange, isTooSmallForDate } from "../date/wrong-clock.ts";
 import { BACKLOG_FULL } from "../contract/routes.ts";
 import { findUnreadiness, refuseForNow } from "../contract/refuse.ts";
@@ -44,6 +45,8 @@ const STALLED_FIRINGS_MIN = 1_000;
  * After so many firings, a timer that has taken entries out of a map continues in the next clock step.
  */
 const MAP_FIRINGS_MAX = /* @__PURE__ */ new Knob("maps.firingsMax", 2_000);
+/** Postpones a timer so briefly that it fires before the commands which wait for the first date, and refuses none. */
+const NEXT_BATCH_MS = 0.001;
 /** For a machine that is not part of a log yet. */
 const NO_TIME: EntryTime = { dateMs: 0, logTimeMs: 0 };
 
@@ -80,7 +83,21 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
 
   /** Calls a function of the definition whose outcome all replicas must share. */
   #call<T>(name: string, run: () => T, time: EntryTime = this.log.entryTime ?? NO_TIME): T {
+    if (this.log.date?.nowMs === null && this.#waitsForDate(name)) return guardCallWithoutDate(name, time, run);
     return rulesOf(this.log.logVersion).guardsReducers ? guardCall(name, time, run) : run();
+  }
+
+  /** Whether the function `name` must not see a date while the log has none (rule 45). The others cannot be repeated. */
+  #waitsForDate(name: string): boolean {
+    if (!rulesOf(this.log.logVersion).hasOneDate) return false;
+    // The leader holds commands until it has compared the clocks. Only those in flight during an upgrade come earlier.
+    return name === "fire" || (name === "apply" && !this.#awaitsComparison);
+  }
+
+  /** Whether the leader is about to compare the clocks for the first time. */
+  get #awaitsComparison(): boolean {
+    const { date, logVersion } = this.log;
+    return date?.nowMs === null && date.reachedMs === null && rulesOf(logVersion).hasOneDate;
   }
 
   /** Returns the state that the function `name` means by `next`; undefined for a deletion. */
@@ -183,7 +200,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
     } catch (error) {
       if (findUnreadiness(error) === null) throw error;
     }
-    return { state, dueMs: at.logTimeMs + POSTPONED_MS };
+    return { state, dueMs: at.logTimeMs + (this.#awaitsComparison ? NEXT_BATCH_MS : POSTPONED_MS) };
   }
 
   #fireWhileDue(state: State, at: At, key: string): TimedState<State> {

@@ -34,6 +34,7 @@ import { supportedBy, versionError } from "../contract/versions.ts";
 import type { FirstCalls } from "../contract/idempotent-call.ts";
 import { FirstCallTable } from "../session/first-calls.ts";
 import { belongsToApplication, type MachineAccount, StopTable } from "../stops/stop-table.ts";
+import { EntryClock } from "./entry-clock.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const MACHINE_METHODS = [
@@ -113,7 +114,7 @@ export class ActiveMachines implements MachineContext, LogServices {
   date: LogDate | null = null;
   outbox: EffectOutbox | null = null;
   readonly replay: Replay = { isInherited: false, refusal: null };
-  readonly entryTime: { dateMs: number; logTimeMs: number } = { dateMs: 0, logTimeMs: 0 };
+  readonly entryTime: EntryClock = new EntryClock(this);
   /** Set by the log that these machines belong to. */
   position: { readonly revision: number; readonly logTimeMs: number } = { revision: 0, logTimeMs: 0 };
   /** Must be set before the first machine is restored. */
