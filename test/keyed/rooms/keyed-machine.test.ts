@@ -25,9 +25,9 @@ function upgradedGroup(upgrade = mark): Group {
 
 test("a new date fires the overdue timers at once, except those of reserved rooms", () => {
   const group = new MailGroup();
-  for (const key of ["a", "b"]) group.call(key, { dateMs: 9_000 });
+  for (const key of ["a", "b"]) group.call(key, { dateMs: 1.8e12 });
   group.run(reserve("t", [write("a", "look")]));
-  group.setDate(9_000);
+  group.setDate(1.8e12);
   assert.deepEqual([group.seen("a"), group.seen("b"), group.composite.dueMs() > 0], ["", "<fired>", true]);
 });
 

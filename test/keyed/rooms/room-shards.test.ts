@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyed } from "@quorate/keyed";
-import { dateMachine, fromReducer } from "@quorate/machine";
+import { dateMachine, DELETE_STATE, fromReducer } from "@quorate/machine";
 import { ALL_KEYS, positionOf, spanOfKey } from "@quorate/ranges";
 import { MailGroup, mailer } from "../effects/mail.ts";
 import {
@@ -164,7 +164,9 @@ test("a session that ends while its room is reserved is told after the commit", 
 });
 
 test("as with commands, a room that returns to the initial state stays stored unless it was deleted", () => {
-  const numbers = keyed(fromReducer({ name: "rooms", version: 1, initial: 0, apply: (_state, next) => [next, null] }));
+  const numbers = keyed(
+    fromReducer({ name: "rooms", version: 1, initial: 0, apply: (_state, next) => [next ?? DELETE_STATE, null] }),
+  );
   const group = new Group({ machines: [numbers] });
   group.call("a", 1);
   commit(group, 0);
