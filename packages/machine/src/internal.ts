@@ -210,4 +210,3 @@ export { describeGroupStop, type GroupStop, groupStopError } from "./contract/st
 export { machineOfStoppedAddress, stoppedAddress } from "./contract/stopped-address.ts";
 export { orderActivation, type StopOrder } from "./stops/orders.ts";
 export type { Opinion, ReleaseVersion, Review, ReviewedCommand, Reviewer, ReviewTime } from "./contract/review.ts";
-export { belongsToApplication } from "./stops/stop-table.ts";

@@ -43,7 +43,7 @@ test("a key can be made for each position", () => {
 
 test("options in the place of an argument, and a delay in the place of a date, fail the call", async (t) => {
   const methods = { next: (c) => ++c.state.last, echo: (_c, input) => input, ring: (c, ms) => c.setTimer(ms) };
-  const tickets = room({ name: "tickets", state: { last: 0 }, methods, timer: (c) => void c.state.last++ });
+  const tickets = room({ name: "tickets", state: { last: 0 }, methods, timer: (c) => c.state.last++ });
   const { q } = await startApp(t, { tickets }, ALONE);
   const [shop, key] = [q.room(tickets).at("shop"), { idempotencyKey: "1" }];
   await assert.rejects(shop.next(key), { code: "BAD_OPTION", message: /Write at\(id, { idempotencyKey }\).next\(\)/ });

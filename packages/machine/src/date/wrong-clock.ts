@@ -31,8 +31,9 @@ export function explainSmallDate(ms: number, now: string): string {
 export function holdsTime(state: unknown, ms: number): boolean {
   const parts = new Set<unknown>([state]);
   for (const part of parts) {
-    if (part === ms || (part instanceof Date && part.getTime() === ms)) return true;
+    if (part === ms) return true;
     if (!isObject(part) || ArrayBuffer.isView(part)) continue;
+    if (Object.prototype.toString.call(part) === "[object Date]" && Number(part) === ms) return true;
     const isCollection = part instanceof Map || part instanceof Set || isPersistentMap(part);
     for (const each of isCollection ? (part as Iterable<unknown>) : Object.values(part))
       if (each === ms || isObject(each)) parts.add(each);
