@@ -9,7 +9,7 @@ const { callback, fields, flag, knownFields, listOf, oneOf, optional, text, whol
 
 const nodeIdRule = wholeNumber(1, 1023);
 const machinesRule = optional(listOf(fields({ name: text(1, 64), codecs: fields({}), create: callback })));
-const stepsRule = optional(listOf(fields({ group: wholeNumber(1), slot: wholeNumber(1), index: wholeNumber(1) })));
+const stepsRule = optional(listOf(fields({ group: wholeNumber(1), slot: wholeNumber(1), index: wholeNumber(0) })));
 const limitsRule = optional(fields({}));
 
 const nodeRules: Rules<NodeOptions> = {

@@ -47,7 +47,7 @@ setInterval(() => {
     (key[0] === 0 ? "" : " for key " + text(key)) +
     (call.number === 0 ? "" : " (request " + call.number + " of session " + call.session + ")") +
     " has run for " + afterS + " s. If it never ends, kill the nodes, and start them with a corrected machine" +
-    (call.index === 0 ? "" : " or with --skip-step " + step);
+    (call.index === 0 && kinds[call.during] !== "checkCommand" ? "" : " or with --skip-step " + step);
   const line = require("node:tty").isatty(2)
     ? "quorate: " + msg
     : JSON.stringify({ level: "error", time: new Date().toISOString(), node: call.node, event: "step-blocks", step, msg });

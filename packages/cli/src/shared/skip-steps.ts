@@ -13,7 +13,7 @@ export function skipStepOption(description: string): Option {
 }
 
 function parseStep(text: string): SkippedSteps[number] {
-  const match = /^([1-9]\d{0,14}):([1-9]\d{0,14}):([1-9]\d{0,14})$/.exec(text);
+  const match = /^([1-9]\d{0,14}):([1-9]\d{0,14}):(0|[1-9]\d{0,14})$/.exec(text);
   if (match === null) throw new InvalidArgumentError("copy the step from the log of a node, as in 17:1204:3");
   return { group: Number(match[1]), slot: Number(match[2]), index: Number(match[3]) };
 }

@@ -106,9 +106,9 @@ export class EngineRounds {
 
   /** A leader that cannot apply its entries proposes no more. */
   get #mayPropose(): boolean {
-    const { health, queue, view, audits, upgrades } = this.#parts;
+    const { health, queue, view, audits, applier, upgrades } = this.#parts;
     // The only voter answers no command before it has compared its replay with the seals (stop rule 10).
-    if (view.isOnlyVoter && audits.hasUncheckedSeal) return false;
+    if (view.isOnlyVoter && audits.hasUncheckedSeal && applier.composite.stops?.isInForce === true) return false;
     return health.state.kind === "well" && !queue.mustPause && !upgrades.holdsBatches;
   }
 

@@ -134,6 +134,7 @@ export class BatchReviewer implements Reviewer {
       const { machine: address, command } = commands[index]!;
       const name = machineNameOf(address);
       if (this.#definitions.has(name)) {
+        if (this.#isStopped(name)) continue;
         subjects.push(createSubject(index, 0, name, name === address ? command : plainCommandOf(address, command)));
         continue;
       }
@@ -141,10 +142,16 @@ export class BatchReviewer implements Reviewer {
       for (let part = 1; part <= carried.length; part++) {
         const inner = carried[part - 1]!;
         const target = machineNameOf(inner.address);
-        if (this.#definitions.has(target)) subjects.push(createSubject(index, part, target, inner.command));
+        if (this.#definitions.has(target) && !this.#isStopped(target))
+          subjects.push(createSubject(index, part, target, inner.command));
       }
     }
     return subjects;
+  }
+
+  /** No code of a stopped machine runs, and the step refuses its commands before it decodes them. */
+  #isStopped(machine: string): boolean {
+    return this.#machines.stops.find(machine) !== null;
   }
 
   #listCarried(name: string, command: Uint8Array): readonly InnerCommand[] {
@@ -177,8 +184,8 @@ export class BatchReviewer implements Reviewer {
     this.#calls.beginReview(definition.name);
     try {
       const decoded = runCodec(definition, subject.command, true, time);
-      // The clocks may show another time in the step.
-      if (guards.clockReads === clockReads) subject.decoded = decoded;
+      // The clocks may show another time in the step. A hand-written codec may return the same object for the next command.
+      if (guards.clockReads === clockReads && definition.reducer !== undefined) subject.decoded = decoded;
       if (versionInForce < definition.version && definition.versionFor!(decoded) > versionInForce)
         subject.isAcceptedByAll = false;
     } catch (error) {

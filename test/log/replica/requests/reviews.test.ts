@@ -15,16 +15,19 @@ function release(version: number, onCheck: (word: string) => void = () => {}) {
   return compose([fromReducer({ ...wordsDefinition, ...versions, checkCommand })]);
 }
 
-/** Node 1 leads. The old nodes' opinions are lost while `link.isLossy` is set. */
+/** Node 1 leads. The old nodes' opinions are lost while `link.isLossy` is set, and late by `link.delayMs`. */
 function startMixed(versions: readonly number[]) {
-  const link = { isLossy: false };
+  const link = { isLossy: false, delayMs: 0 };
   const transport = (network: Transport): Transport =>
     new Proxy(network, {
       get(target, key) {
         const value = target[key];
         if (typeof value !== "function") return value;
-        const isLost = (each: PeerMessage) => link.isLossy && each?.kind === "opinion";
-        return (...values) => (key === "send" && values.some(isLost) ? undefined : value.apply(target, values));
+        return (...values) => {
+          const isOpinion = key === "send" && values.some((each: PeerMessage) => each?.kind === "opinion");
+          if (!isOpinion) return value.apply(target, values);
+          if (!link.isLossy) cluster.time.after(link.delayMs, () => value.apply(target, values));
+        };
       },
     });
   const cluster = new MemoryCluster({ machine: () => release(1), transport });
@@ -110,4 +113,26 @@ test("an old release that replays a command which only the new one has accepted 
     cluster.read(1, "linearizable").map(({ word }) => word),
     ["long"],
   );
+});
+
+test("the leader soon does without an old minority that answers, but slowly", () => {
+  const { cluster, link, client } = startMixed([2, 2, 1]);
+  link.delayMs = 350;
+  for (const word of "abcd") client.appended(word);
+  const outcome = client.append("e");
+  cluster.time.run(50);
+  assert.notEqual(outcome.reply, null);
+});
+
+test("an operator who names a review lets its command into the log, where its check has a number", () => {
+  const checked: string[] = [];
+  const cluster = new MemoryCluster({ machine: (node) => release(1, () => checked.push(`on ${node}`)) });
+  for (const id of cluster.nodes.keys())
+    cluster.start(id, false, { replica: { skippedSteps: [{ slot: 3, index: 0 }] } });
+  cluster.awaitLeader();
+  const client = cluster.client().open();
+  assert.throws(() => client.appended("long"), { code: "BAD_COMMAND" });
+  cluster.settle();
+  assert.deepEqual(checked.sort(), ["on 1", "on 2", "on 3"]);
+  assert.equal(client.appended("a"), 1);
 });

@@ -21,7 +21,7 @@ export function callFailed({ group }: Where, failure: CallFailure): QuorateError
 export function upgradeUnprepared({ group }: Where, machine: string, version: number, thrown: unknown): QuorateError {
   const words =
     `group ${group}: machine "${machine}" threw while it prepared version ${version}: ${describeThrown(thrown)}. ` +
-    `The old version stays in force. Correct the machine, and start the nodes with it`;
+    `The old version stays in force. Correct the machine, and start the nodes with it. To go back to the old release, stop each node with SIGTERM`;
   return new QuorateError("UPGRADE_FAILED", words, {
     outcome: "not-applied",
     detail: { group, machine, version },

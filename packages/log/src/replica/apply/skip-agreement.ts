@@ -34,7 +34,7 @@ export class SkipAgreement {
     this.#context = context;
     this.#start = { promised, promisedLost };
     this.startSlot = Math.max(chosenTo, accepted.at(-1)?.slot ?? 0, faulty.at(-1) ?? 0);
-    this.#orders = context.skippedSteps.filter(({ slot }) => slot > durable.base);
+    this.#orders = context.skippedSteps.filter(({ slot, index }) => slot > durable.base && index > 0);
     this.#forgetTo = durable.base;
     this.#barrier = this.#rulings
       .filter(({ slot, state }) => slot > durable.base && state === "renounced")

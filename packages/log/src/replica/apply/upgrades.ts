@@ -73,6 +73,8 @@ const UPGRADE_CHECK_MS = 10;
  * main group causes no turn of the other groups.
  */
 const IDLE_CHECK_MS = 1_000;
+/** The state changes between two proposals, so each needs its dry run. But a slow one could cost the leadership in every term. */
+const DRY_RUNS_MAX = 3;
 const NO_ACTIVATIONS: readonly Activation[] = [];
 const NO_FAILURES: ReadonlyMap<string, string> = new Map();
 
@@ -110,7 +112,7 @@ export class Upgrades {
   #proposed: readonly MachineVersion[] = [];
   /** By machine: what it has thrown before a proposal. Only an operator's `activate` makes this process try again. */
   #failures: ReadonlyMap<string, string> = NO_FAILURES;
-  /** The dry runs that have passed are not repeated. A slow one may cost the leadership, and would do so in every term. */
+  /** One item for each dry run that has passed. */
   #passed: readonly MachineVersion[] = [];
 
   constructor(context: UpgradeContext) {
@@ -195,7 +197,7 @@ export class Upgrades {
         composite.versions.has(machine) &&
         machine !== SESSION_MACHINE &&
         belongsToApplication(machine) &&
-        !this.#passed.some((each) => each[0] === machine && each[1] === version),
+        this.#passed.filter((each) => each[0] === machine && each[1] === version).length < DRY_RUNS_MAX,
     );
     this.holdsBatches = untried.length > 0 && logVersion === undefined && this.#context.hasUndecided?.() === true;
     if (this.holdsBatches) return NO_ACTIVATIONS;

@@ -25,7 +25,10 @@ const POLL_MS = 50;
 const ASK_AGAIN_MS = 400;
 /** All commands of the group wait with the batch, also the renewals of locks. */
 const PATIENCE_MS = 1_000;
-/** How long the leader does without a member that was alive, but has not answered. */
+/** The leader also does without the members that have kept `SLOW_REVIEWS_MAX` batches in a row waiting this long. */
+const SLOW_MS = 200;
+const SLOW_REVIEWS_MAX = 3;
+/** How long the leader does without a member that was alive, but has not answered in time. */
 const IGNORED_MS = 10_000;
 
 interface OpenReview {
@@ -36,6 +39,7 @@ interface OpenReview {
   readonly sinceMs: number;
   readonly answered: number[];
   askAtMs: number;
+  isSlow: boolean;
 }
 
 export class Reviews implements BatchReviews {
@@ -43,15 +47,20 @@ export class Reviews implements BatchReviews {
   readonly #context: ReplicaContext;
   readonly #view: EngineView;
   readonly #applier: Applier;
+  /** An operator has named a review that never ends. Its command must get into the log, where it can be skipped (rule 28). */
+  readonly #isSuspended: boolean;
   readonly #ignoredUntilMs = new Map<number, number>();
   #open: OpenReview | null = null;
   #count = 0;
+  /** How many of the last reviews have waited for `SLOW_MS`. */
+  #slowCount = 0;
   #spentMs = 0;
 
   constructor(context: ReplicaContext, view: EngineView, applier: Applier) {
     this.#context = context;
     this.#view = view;
     this.#applier = applier;
+    this.#isSuspended = context.skippedSteps.some(({ index }) => index === 0);
   }
 
   get requestsMax(): number {
@@ -68,12 +77,22 @@ export class Reviews implements BatchReviews {
     if (this.#open?.ballot !== ballot || !areSame(this.#open.requests, requests)) {
       this.end();
       const { reviewer = null } = this.#applier.composite;
-      if (reviewer === null) return null;
+      if (reviewer === null || this.#isSuspended) return null;
       const beganMs = this.#context.clock.nowMs();
       const review = reviewer.review(requests, stampMs, dateMs);
       if (review === null) return null;
-      this.#spentMs += this.#context.clock.nowMs() - beganMs;
-      this.#open = { review, requests, ballot, number: ++this.#count, sinceMs: nowMs, answered: [], askAtMs: nowMs };
+      const sinceMs = this.#context.clock.nowMs();
+      this.#spentMs += sinceMs - beganMs;
+      this.#open = {
+        review,
+        requests,
+        ballot,
+        number: ++this.#count,
+        sinceMs,
+        answered: [],
+        askAtMs: nowMs,
+        isSlow: false,
+      };
     }
     const isWaiting = this.#ask(this.#open, nowMs);
     this.dueMs = isWaiting ? nowMs + POLL_MS : -Infinity;
@@ -81,6 +100,8 @@ export class Reviews implements BatchReviews {
   }
 
   end(): void {
+    if (this.#open !== null && this.#open.answered.length > 0)
+      this.#slowCount = this.#open.isSlow ? this.#slowCount + 1 : 0;
     this.#open = null;
     this.dueMs = -Infinity;
   }
@@ -114,7 +135,8 @@ export class Reviews implements BatchReviews {
     if (older.length === 0 && newer.length === 0) return false;
     const living = [...new Set([...older, ...newer])].filter((member) => isLiving(this.#context, member));
     const awaited = living.filter(({ node }) => nowMs >= (this.#ignoredUntilMs.get(node) ?? -Infinity));
-    const isPatient = nowMs - open.sinceMs < PATIENCE_MS;
+    open.isSlow = nowMs - open.sinceMs >= SLOW_MS;
+    const isPatient = this.#slowCount < SLOW_REVIEWS_MAX ? nowMs - open.sinceMs < PATIENCE_MS : !open.isSlow;
     if (!(isPatient && awaited.length > 0) && !this.#needsVoteOf(older)) {
       for (const { node } of awaited) this.#ignoredUntilMs.set(node, nowMs + IGNORED_MS);
       return false;
