@@ -120,6 +120,12 @@ test("each use of a stopped machine fails at once, an operator reads what was ac
   assert.match(statuses.flatMap(({ stopProblems }) => stopProblems ?? []).join("\n"), /^group 1: .*resume signer$/u);
   const reader = new MachineReader(quorate.client, LIMIT);
   assert.equal((await reader.readState(await reader.describe("signer"))).state, signed);
+  const besideFollower = new MachineReader(cluster.connect({ endpoints: [follower!.endpoint] }).client, LIMIT);
+  const logged = await collect(besideFollower.readLog("signer", 0, () => assert.fail("the keeper has all commands")));
+  assert.deepEqual(
+    logged.map(({ bytes }) => decodeCbor(bytes)),
+    [10, "sign"],
+  );
   await saveBackup(cluster, quorate);
 
   await assert.rejects(resume(quorate, "singer"), { code: "UNKNOWN_MACHINE" });

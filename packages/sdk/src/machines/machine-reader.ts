@@ -9,6 +9,7 @@ import { type Client, REVISION_QUERY } from "@quorate/client";
 import { type CallOptions, MACHINE_NAME_LENGTH_MAX, restoreTimedState, SESSION_MACHINE } from "@quorate/machine";
 import {
   type LoggedCommand,
+  type LogPage,
   MACHINE_TOPICS,
   machineCodecs,
   type MachineDescription,
@@ -30,6 +31,9 @@ export interface MachineImage extends Omit<ReducerState, "state"> {
 
 /** After these errors, another node would say the same. */
 const FINAL_CODES: readonly Code[] = ["BAD_OPTION", "ABORTED", "DENIED", "TOO_LARGE", "MACHINE_FAULT"];
+
+/** A silent node delays the search for a longer history by at most this. */
+const OTHER_HISTORY_MS = 3_000;
 
 export class MachineReader {
   readonly #client: Client;
@@ -106,12 +110,32 @@ export class MachineReader {
     const request = await this.#createRequest(machine);
     let cursor = after;
     do {
-      const from = { ...request, cursor };
-      const page = machineCodecs.page.decode(await this.#onAnyNode((at) => this.#ask(at, MACHINE_TOPICS.log, from)));
+      const page = await this.#readLogPage({ ...request, cursor });
       if (page.beginsAfter > cursor) onGap(page.beginsAfter);
       yield* page.commands.filter(({ revision }) => revision <= request.minRevision);
       ({ cursor } = page);
     } while (cursor !== 0 && cursor < request.minRevision);
+  }
+
+  /**
+   * If the page has a gap, prefers the node whose history begins earliest. After a stop, only the keeper may still have
+   * the commands in doubt, because its snapshot has ended the histories of the others.
+   */
+  async #readLogPage(request: MachineRequest): Promise<LogPage> {
+    const read = async (endpoint: string, options: CallOptions) => {
+      const bytes = await this.#ask(endpoint, MACHINE_TOPICS.log, request, options);
+      return { endpoint, page: machineCodecs.page.decode(bytes) };
+    };
+    let best = await this.#onAnyNode((endpoint) => read(endpoint, this.#options));
+    if (best.page.beginsAfter <= request.cursor) return best.page;
+    const others = this.#client.endpoints().filter(({ endpoint }) => endpoint !== best.endpoint);
+    const limit = { ...this.#options, timeoutMs: OTHER_HISTORY_MS };
+    for (const answer of await Promise.allSettled(others.map(({ endpoint }) => read(endpoint, limit)))) {
+      if (answer.status === "rejected" && !(answer.reason instanceof QuorateError)) throw answer.reason;
+      if (answer.status === "fulfilled" && answer.value.page.beginsAfter < best.page.beginsAfter) best = answer.value;
+    }
+    this.#endpoint = best.endpoint;
+    return best.page;
   }
 
   async #describe(request: MachineRequest): Promise<readonly MachineDescription[]> {
@@ -159,8 +183,13 @@ export class MachineReader {
     return { machine, minRevision: revision, cursor: 0 };
   }
 
-  #ask(endpoint: string, topic: string, request: MachineRequest): Promise<Uint8Array> {
-    return this.#client.askNode(endpoint, topic, machineCodecs.request.encode(request), this.#options);
+  #ask(
+    endpoint: string,
+    topic: string,
+    request: MachineRequest,
+    options: CallOptions = this.#options,
+  ): Promise<Uint8Array> {
+    return this.#client.askNode(endpoint, topic, machineCodecs.request.encode(request), options);
   }
 
   /** During an upgrade, a node may lack the machine. */
