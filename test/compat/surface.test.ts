@@ -32,8 +32,8 @@ test("the package exports every type that appears in what it exports", () => {
     /^(?:Awaitable|Deferred|FieldOf|FieldsByName|FirstField|Functions|Index|NamedIndex|Nothing|RoomFunction|Rules|Untyped|UpToFour|Validated),/u;
   // How hosts and the built-in machines keep rows on disk is no promise yet.
   const rows = /^(?:LogRows|RowFiles|RowMachine|RowSums),/u;
-  // Neither is how replicas review commands. A transport only passes these messages on.
-  const reviews = /^(?:Reviewer|ReviewMessage),/u;
+  // Neither is how replicas review commands and stop machines. A transport only passes these messages on.
+  const reviews = /^(?:Reviewer|ReviewMessage|MachineStop|MachineStops),/u;
   assert.deepEqual(
     missingTypes(entries).filter((line) => !inferring.test(line) && !rows.test(line) && !reviews.test(line)),
     [],

@@ -359,7 +359,7 @@ const CLIENT_LAYERS = ["retry", "connections", "routing", "requests", "sessions"
  * the folder `""`. A subfolder that is not listed belongs to its parent.
  */
 const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
-  machine: above([""], layers("rows", "contract", "session", "step", "date", "state", "reducer", "compose")),
+  machine: above([""], layers("rows", "contract", "session", "stops", "step", "date", "state", "reducer", "compose")),
   keyed: layers("transactions", "effects", "rooms"),
   cluster: layers(
     "runtime",
@@ -387,7 +387,7 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
       layers(
         ...["format", "store", "transfer"],
         ...["replica/context", "replica/engine", "replica/apply", "replica/requests", "replica/checkpoints"],
-        ...["replica/audit", "replica/repair", "replica", "host/upkeep", "host", "inspect"],
+        ...["replica/audit", "replica/stops", "replica/repair", "replica", "host/upkeep", "host", "inspect"],
       ),
     ),
     node: ["", "disk", "transport"],

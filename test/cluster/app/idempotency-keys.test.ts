@@ -172,7 +172,8 @@ test("a write that cannot obey a key fails, and changes nothing", async (t) => {
   assert.deepEqual((await q.lock.list()).locks, []);
   assert.deepEqual(await q.log("events").read(), []);
   assert.deepEqual(await q.transact((tx) => tx.room(accounts).at("ann").read()), { charges: 0 });
-  await q.log("events").append(KEY);
+  await assert.rejects(async () => q.log("events").append(KEY), BAD_OPTION);
+  await q.log("events").append(KEY, {});
 });
 
 test("deletes and locks refuse a key, and change nothing", async (t) => {

@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor } from "@quorate/base";
 import { compose, fromReducer } from "@quorate/machine";
+import { withLogVersion } from "../../machine/begun.ts";
 import { type ClusterOptions, MemoryCluster, wordsDefinition } from "../memory-cluster.ts";
 
 /** Each command takes `commandMs` by the clocks of the node that applies it, and each image `imageMs`. */
 class SlowCluster extends MemoryCluster {
   readonly spentMs: Map<number, number>;
 
-  constructor(commandMs: number, options: Partial<ClusterOptions> = {}, imageMs: number = 0) {
+  constructor(commandMs: number, options: Partial<ClusterOptions> = {}, imageMs: number = 0, logVersion?: number) {
     const spentMs = new Map<number, number>();
     const apply =
       (node: number): typeof wordsDefinition.apply =>
@@ -30,7 +31,8 @@ class SlowCluster extends MemoryCluster {
         const inner = plain.restore(context, version);
         return { push: (chunk: Uint8Array) => inner.push(chunk), end: () => slowDown(inner.end()) };
       };
-      return compose([{ ...plain, restore }], { auditedOften: [plain.name] });
+      const composite = compose([{ ...plain, restore }], { auditedOften: [plain.name] });
+      return logVersion === undefined ? composite : withLogVersion(composite, logVersion);
     };
     super({
       ...options,
@@ -59,7 +61,8 @@ class SlowCluster extends MemoryCluster {
 }
 
 test("a start replays its log in short turns, and answers no read from a state in between", () => {
-  const cluster = new SlowCluster(4, { nodes: 1 });
+  // From version 12 on, the only voter refuses such a read anyway (stop rule 10).
+  const cluster = new SlowCluster(4, { nodes: 1 }, 0, 11);
   cluster.write(50);
   cluster.kill(1);
   let lastMs = cluster.spentMs.get(1)!;
