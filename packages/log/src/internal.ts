@@ -34,3 +34,4 @@ export type { Inspector } from "./replica/inspector.ts";
 export { isRejoinStep } from "./errors.ts";
 export { FORCED_FILE } from "./host/invitation.ts";
 export { type AsideCopy, deleteAsideCopy, listAsideCopies } from "./host/set-aside.ts";
+export { readNote } from "./replica/audit/audit-plan.ts";

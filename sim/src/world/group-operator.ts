@@ -51,6 +51,12 @@ export class GroupOperator {
     leader?.process?.enter(() => leader.replicaOf(this.group)?.transferTo(id, () => undefined));
   }
 
+  /** Does not wait for the machine to run. The order is lost if the leader changes. */
+  resumeMachine(machine: string): void {
+    const leader = this.leader();
+    leader?.process?.enter(() => leader.replicaOf(this.group)?.resumeMachine!(machine, () => undefined));
+  }
+
   stepDown(): void {
     const leader = this.leader();
     leader?.process?.enter(() => leader.replicaOf(this.group)?.stepDown());

@@ -48,6 +48,8 @@ export interface ClusterSetup {
   readonly host: string;
   /** The machines whose commands and results the reports show as values. */
   readonly shownMachines: readonly MachineDefinition<Shape>[];
+  /** A machine whose replicas differ on purpose. `state/impure-parts.ts` says what the checks then allow. */
+  readonly impureMachine: string;
 }
 
 /** Checks a cluster at every step, and passes violations to its `report`. It must not influence the run. */
@@ -124,7 +126,7 @@ export class VirtualCluster {
     this.electionTimeoutMs = all.electionTimeoutMs ?? ELECTION_TIMEOUT_MS;
     this.stepTraps = new StepTraps(world.time);
     this.peers = createObjectLinks(this);
-    this.observedRun = observedRunOf(this);
+    this.observedRun = observedRunOf(this, setup.impureMachine);
     this.shownMachines = options.setup?.shownMachines ?? [];
     this.checker = setup.createChecker?.(this) ?? null;
     this.#host = setup.host ?? cluster;
@@ -374,11 +376,12 @@ export class VirtualCluster {
   }
 }
 
-function observedRunOf(cluster: VirtualCluster): ObservedRun {
+function observedRunOf(cluster: VirtualCluster, impureMachine: string | undefined): ObservedRun {
   const { seed, time, nodes, clients } = cluster;
   const node = (id: number): VirtualNode => nodes[id - 1]!;
   return {
     seed,
+    impureMachine,
     get nodes() {
       return nodes.length;
     },

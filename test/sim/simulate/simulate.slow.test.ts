@@ -93,6 +93,23 @@ test("a mistake that needs no fault shrinks to one call, which can be replayed",
   );
 });
 
+test("the report names a machine whose state or result is not deterministic", async () => {
+  let counted = 0;
+  for (const apply of [() => [++counted, 0] as const, () => [0, ++counted] as const]) {
+    const wayward = fromReducer<number, null, number>({ name: "wayward", version: 1, initial: 0, apply });
+    const client: Client = (q) =>
+      q
+        .machine(wayward)
+        .call(null)
+        .then(
+          () => undefined,
+          () => undefined,
+        );
+    const options = { machines: [wayward], clients: [client], faults: [], seeds: 1, seconds: 0, shrinkSeconds: 0 };
+    assert.match((await findFailure(options)).failure!.text, /^D[35] in seed 1: .*wayward/u);
+  }
+});
+
 test("a machine that throws, one that is not deterministic, and a client that keeps a variable are found", async () => {
   let counted = 0;
   const find = async (apply: (state: number) => readonly [number, null], command = () => 0) => {

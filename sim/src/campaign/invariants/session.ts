@@ -1,4 +1,5 @@
 import { crc32c, type RequestId } from "@quorate/base";
+import { mayResultDiffer } from "../../world/state/impure-parts.ts";
 import { beginsLossyTimeline, commandsOf, timelineOf } from "../../world/state/value.ts";
 import {
   type BatchCommand,
@@ -74,7 +75,11 @@ export class SessionChecker extends Checker {
 
   #take(step: Step): void {
     const { node, entry, tookEffect, logTimeMs, settledRequests } = step;
-    for (const settled of settledRequests) this.#recordEffect(node, settled);
+    const { impureMachine } = this.ghost.run;
+    for (const [index, settled] of settledRequests.entries()) {
+      const mayDiffer = impureMachine !== undefined && mayResultDiffer(commandsOf(entry.bytes)[index]!, impureMachine);
+      this.#recordEffect(node, settled, mayDiffer);
+    }
     if (entry.slot <= (this.#steps.at(-1)?.entry.slot ?? 0)) return;
     this.#steps.push(step);
     if (!tookEffect || entry.kind !== "batch") return;
@@ -91,7 +96,7 @@ export class SessionChecker extends Checker {
     }
   }
 
-  #recordEffect(node: number, { request, settlement }: SettledRequest): void {
+  #recordEffect(node: number, { request, settlement }: SettledRequest, mayDiffer: boolean): void {
     if (settlement.error !== "" || settlement.revision === 0) return;
     const id = requestKeyOf(request);
     if (request.session === 0) {
@@ -117,7 +122,7 @@ export class SessionChecker extends Checker {
     if (firstEffect.revision !== settlement.revision) {
       const bothRevisions = `${firstEffect.revision} and ${settlement.revision} (on node ${node})`;
       this.report("F1", `request ${id} was applied twice, at revisions ${bothRevisions}`);
-    } else if (firstEffect.replyChecksum !== replyChecksum) {
+    } else if (firstEffect.replyChecksum !== replyChecksum && !mayDiffer) {
       this.report("F2", `request ${id} has a different result on node ${node} than on the first node`);
     }
   }

@@ -17,8 +17,7 @@ export type Deviation = "state" | "result" | "second key";
 
 /**
  * Lets one replica of a keyed group compute a wrong state or result, and checks that the replicas
- * become equal again (D9). This happens once per group and run: three different states could leave
- * no majority, and then the group rightly halts.
+ * become equal again (D9). This happens once per group and run. The scenario `stops` has machines that differ for good.
  */
 export class Impurity extends IgnoringObserver {
   /** The node that has deviated; 0 if none has. */
@@ -29,6 +28,8 @@ export class Impurity extends IgnoringObserver {
   #description = "";
   /** Whether the node has sent a snapshot since it deviated. Its state may then be that of the majority. */
   #mayHaveSpread = false;
+  /** The model knows nothing of a stop, during which timers and the ends of sessions wait. */
+  #wasStopped = false;
   #isResolved = false;
 
   constructor(coverage: Coverage) {
@@ -61,7 +62,7 @@ export class Impurity extends IgnoringObserver {
   /** Whether the deviation explains a violation of this invariant in the group. */
   excuses(invariant: InvariantId): boolean {
     if (this.node === 0) return false;
-    if (OF_ANSWERS.includes(invariant)) return !this.#isResolved || this.#mayHaveSpread;
+    if (OF_ANSWERS.includes(invariant)) return !this.#isResolved || this.#mayHaveSpread || this.#wasStopped;
     return BETWEEN_REPLICAS.includes(invariant);
   }
 
@@ -91,6 +92,7 @@ export class Impurity extends IgnoringObserver {
 
   override applied(node: number, _entry: Entry, _tookEffect: boolean, state: Composite): void {
     this.#states.set(node, state);
+    this.#wasStopped ||= this.node !== 0 && state.stops!.round > 0;
   }
 
   override snapshotInstalled(node: number, _head: SnapshotHead, state: Composite): void {

@@ -126,9 +126,9 @@ export class Phases {
     this.#world.hash.add(this.#world.time.nowMs);
   }
 
-  /** Waits until the replicas of each group with an impure one are equal, and none is halted (D9). */
+  /** Waits until the replicas of each group with an impure one are equal, and none is halted (D9). Resumes a stopped machine. */
   async #checkRepairs(): Promise<void> {
-    for (const { id, impurity, members } of this.#world.groups) {
+    for (const { id, impurity, members, operator } of this.#world.groups) {
       if (impurity.node === 0) continue;
       await eventually(
         this.#waiter,
@@ -137,6 +137,11 @@ export class Phases {
           const nodes = this.#core.filter((node) => isMember(node, members));
           const halted = nodes.find((node) => node.replicaOf(id)?.state().halt !== null);
           if (halted !== undefined) return describeNode(this.#world, halted);
+          const [stop] = nodes.flatMap((node) => node.replicaOf(id)!.state().stops ?? []);
+          if (stop !== undefined) {
+            operator.resumeMachine(stop.machine);
+            return `in group ${id}, "${stop.machine}" does not resume`;
+          }
           const difference = impurity.explainDifference(nodes.map((node) => node.id));
           return difference === "" ? undefined : `in group ${id}, ${difference}`;
         },

@@ -19,7 +19,13 @@ const SCENARIO_EVERY = 3;
  * These scenarios last long, so they take no turns with the others. Each gets one of `RARE_EVERY` seeds, in place of a
  * run with models: the one with this remainder.
  */
-const RARE_SCENARIOS: Readonly<Record<string, number>> = { health: 13, links: 28, embedded: 43, overload: 58 };
+const RARE_SCENARIOS: Readonly<Record<string, number>> = {
+  health: 13,
+  links: 28,
+  embedded: 43,
+  overload: 58,
+  stops: 36,
+};
 const RARE_EVERY = 60;
 /** These kinds act only on messages that nodes pass as objects. */
 const OBJECT_KINDS: ReadonlySet<FaultKind> = new Set([

@@ -11,6 +11,7 @@ import type { Scenario } from "./scenario.ts";
 import { service } from "./service/scenario.ts";
 import { sites } from "./sites/scenario.ts";
 import { standby } from "./standby/scenario.ts";
+import { stops } from "./stops/scenario.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   oneSite,
@@ -25,6 +26,7 @@ export const SCENARIOS: readonly Scenario[] = [
   overload,
   links,
   embedded,
+  stops,
 ];
 
 export function findScenario(name: string): Scenario {

@@ -66,7 +66,7 @@ function machineJudges(run: FaultedRun, machines: readonly MachineDefinition<Sha
       if (code === "MACHINE_FAULT")
         run.fail("X3", isOfCommand ? describeMachineFault(lastFault!, batch, machines) : message);
       if (code === "UPGRADE_FAILED") run.fail("X3", message);
-      if (code === "DIVERGED") run.fail("D5", message);
+      if (code === "DIVERGED" || code === "MACHINE_STOPPED") run.fail("D5", message);
     },
   };
 }

@@ -16,6 +16,8 @@ export interface ObservedRun {
    * group.
    */
   machinesOf(group: number): readonly MachineDefinition<Shape>[];
+  /** See `ClusterSetup.impureMachine`. */
+  readonly impureMachine?: string | undefined;
   /** Current true time, in milliseconds since the start of the run. */
   readonly nowMs: number;
   /** The time that the fault `time-jump` has added to all clocks, and that `nowMs` leaves out. */

@@ -5,20 +5,31 @@
  * 1. After each entry, the revision, the log time and the digest of all results must be equal (D5).
  * 2. At ever more distant slots, and whenever a snapshot begins, the whole states must be equal (D3).
  * 3. A state that was restored from a snapshot must be the one from which that snapshot was taken (E1).
+ *
+ * If the run has an impure machine, `impure-parts.ts` says what may differ. The keys of `kv`, the locks and the results of the other
+ * machines are then compared one by one after each entry, because the digest no longer stands for them.
  */
-import type { QuorateError, RequestId } from "@quorate/base";
+import { type QuorateError, type RequestId, sameBytes } from "@quorate/base";
 import type { SnapshotHead } from "@quorate/log";
 import { type Composite, findNote, type Settlement, type SupportedMachine } from "@quorate/machine";
 import type { DurableState, Entry, Member } from "@quorate/paxos";
 import type { Report } from "../facts/catalogue.ts";
 import { IgnoringObserver, type ObservedRun } from "../facts/observer.ts";
 import { showCommand, showOutcome } from "../facts/show-message.ts";
+import {
+  findSharedDifference,
+  hashBytes,
+  mayResultDiffer,
+  type Parts,
+  readAllParts,
+  readQuickParts,
+} from "./impure-parts.ts";
 import { readLiveImage } from "./live-image.ts";
 import { describeDifference, type OwnedImage } from "./state-difference.ts";
 import { commandsOf } from "./value.ts";
 
 export interface ComparisonOptions {
-  readonly run: Pick<ObservedRun, "machinesOf">;
+  readonly run: Pick<ObservedRun, "machinesOf" | "impureMachine">;
   readonly group: number;
   readonly report: Report;
   /** Whether whole states are also compared at each audit of the nodes, which itself names no part that differs. */
@@ -39,12 +50,16 @@ interface Summary {
   readonly digest: number;
   /** The results of the commands in the slot; empty if the state came from a snapshot. */
   readonly results: readonly Settlement[];
+  /** Null without an impure machine. */
+  readonly parts: Parts | null;
 }
 
 /** The whole state of a replica after a slot, with its hash. */
 interface StateImage extends OwnedImage {
   readonly hash: number;
   readonly bytes: number;
+  /** Null without an impure machine, and for a file. */
+  readonly parts: Parts | null;
 }
 
 /**
@@ -120,9 +135,10 @@ export class ReplicaComparison extends IgnoringObserver {
 
   override applied(id: number, { slot, kind, bytes }: Entry, tookEffect: boolean, composite: Composite): void {
     const batch = kind === "batch" ? bytes : null;
-    this.#compare("D5", slot, summaryOf(id, composite, this.#results), batch);
+    this.#compare("D5", slot, this.#summarize(id, composite, this.#results), batch);
     this.#results = [];
-    const isAudited = this.#options.comparesAtAudits === true && batch !== null && findNote(batch) !== null;
+    const comparesAtAudits = this.#options.comparesAtAudits === true || this.#findImpure(composite) !== null;
+    const isAudited = comparesAtAudits && batch !== null && findNote(batch) !== null;
     if (tookEffect) this.#compareState(id, slot, composite, isAudited);
   }
 
@@ -141,12 +157,16 @@ export class ReplicaComparison extends IgnoringObserver {
   /** Checks E1: the file lacks the entries that the replica has applied while it was written. */
   override snapshotTaken(id: number, { slot }: SnapshotHead): void {
     const saved = this.#options.readSnapshot?.(id, slot) ?? null;
-    if (saved !== null) this.#compareImage("E1", slot, imageOf(`the snapshot of node ${id}`, saved));
+    if (saved === null) return;
+    const file = imageOf(`the snapshot of node ${id}`, saved);
+    if (this.#options.run.impureMachine === undefined) return this.#compareImage("E1", slot, file);
+    const begun = this.#snapshots.get(id)?.findLast((each) => each.slot === slot);
+    if (begun !== undefined) this.#checkImagesAreEqual("E1", slot, file, imageOf(`node ${id}`, begun.chunks));
   }
 
   /** Checks E1: a restored state is equal to its snapshot, and to the state of other replicas after that slot. */
   #checkRestoredState(id: number, slot: number, composite: Composite): void {
-    this.#compare("E1", slot, summaryOf(id, composite, []), null);
+    this.#compare("E1", slot, this.#summarize(id, composite, []), null);
     const restored = this.#readState(id, `node ${id}, restored from a snapshot,`, composite);
     if (restored === null) return;
     const saved = this.#options.readSnapshot?.(id, slot) ?? this.#findSnapshot(slot);
@@ -154,9 +174,22 @@ export class ReplicaComparison extends IgnoringObserver {
     this.#compareImage("E1", slot, restored);
   }
 
-  /** The snapshot may stem from another node. */
+  /** The snapshot may stem from another node. With an impure machine, several may have this slot. */
   #findSnapshot(slot: number): readonly Uint8Array[] | null {
+    if (this.#options.run.impureMachine !== undefined) return null;
     return [...this.#snapshots.values()].flat().find((each) => each.slot === slot)?.chunks ?? null;
+  }
+
+  #findImpure({ versions }: Composite): string | null {
+    const { impureMachine } = this.#options.run;
+    return impureMachine !== undefined && versions.has(impureMachine) ? impureMachine : null;
+  }
+
+  #summarize(node: number, composite: Composite, results: readonly Settlement[]): Summary {
+    const { revision, logTimeMs, digest } = composite;
+    const impure = this.#findImpure(composite);
+    const parts = impure === null ? null : readQuickParts(composite, impure);
+    return { node, revision, logTimeMs, digest, results, parts };
   }
 
   /** Checks D5 or E1: the summary is equal to that of the first replica that reached the slot. */
@@ -168,22 +201,38 @@ export class ReplicaComparison extends IgnoringObserver {
       else report("E1", `node ${found.node} has a snapshot of the state after slot ${slot}, which no node had applied`);
       return;
     }
-    if (first.revision === found.revision && first.logTimeMs === found.logTimeMs && first.digest === found.digest)
-      return;
-    const ofResult = batch === null ? null : this.#describeDifferentResult(slot, batch, found, first);
-    report(invariant, ofResult ?? describeCounters(slot, found, first));
+    const isInStep = first.revision === found.revision && first.logTimeMs === found.logTimeMs;
+    const isExcused = isInStep && found.parts?.own !== first.parts?.own;
+    if (!isInStep || first.digest !== found.digest) {
+      const ofResult = batch === null ? null : this.#describeDifferentResult(slot, batch, found, first, isExcused);
+      if (ofResult !== null || !isExcused) return report(invariant, ofResult ?? describeCounters(slot, found, first));
+    }
+    const machine = found.parts && first.parts && findSharedDifference(found.parts, first.parts);
+    if (machine)
+      report(invariant, `"${machine}" differs between nodes ${found.node} and ${first.node} after slot ${slot}`);
   }
 
   /**
    * Describes the first command of a slot whose result differs between two nodes; null if there is
    * none.
+   *
+   * @param isExcused - leaves out the results that depend on the impure machine.
    */
-  #describeDifferentResult(slot: number, batch: Uint8Array, found: Summary, first: Summary): string | null {
+  #describeDifferentResult(
+    slot: number,
+    batch: Uint8Array,
+    found: Summary,
+    first: Summary,
+    isExcused: boolean,
+  ): string | null {
     if (found.results.length !== first.results.length) return null;
-    const machines = this.#options.run.machinesOf(this.#options.group);
+    const { run, group } = this.#options;
+    const machines = run.machinesOf(group);
     for (const [index, command] of commandsOf(batch).entries()) {
+      if (areAlike(found.results[index], first.results[index])) continue;
+      if (isExcused && mayResultDiffer(command, run.impureMachine!)) continue;
       const [one, other] = [found, first].map(({ results }) => showOutcome(machines, command.machine, results[index]!));
-      if (one === other) continue;
+      if (one === other && !isExcused) continue;
       const what = `the command ${showCommand(machines, command)} in slot ${slot}`;
       return `node ${found.node} ${one} for ${what}, but node ${first.node} ${other}`;
     }
@@ -206,7 +255,9 @@ export class ReplicaComparison extends IgnoringObserver {
   /** Returns null if rows of the state cannot be read. */
   #readState(id: number, owner: string, composite: Composite): StateImage | null {
     const image = readLiveImage(composite);
-    if (image instanceof Uint8Array) return imageOf(owner, [image]);
+    const impure = this.#findImpure(composite);
+    if (image instanceof Uint8Array)
+      return imageOf(owner, [image], impure === null ? null : readAllParts(composite, impure));
     this.#options.onUnreadable?.(id, owner, image);
     return null;
   }
@@ -223,7 +274,12 @@ export class ReplicaComparison extends IgnoringObserver {
 
   #checkImagesAreEqual(invariant: "D3" | "E1", slot: number, found: StateImage, first: StateImage): void {
     if (found.hash === first.hash) return;
-    const parts = describeDifference([...this.#machines.values()], this.#limits, found, first);
+    const isExcused = found.parts !== null && first.parts !== null && found.parts.own !== first.parts.own;
+    const machine = isExcused ? findSharedDifference(found.parts, first.parts) : undefined;
+    if (isExcused && machine === undefined) return;
+    const parts = isExcused
+      ? `"${machine}" differs`
+      : describeDifference([...this.#machines.values()], this.#limits, found, first);
     this.#options.report(
       invariant,
       `${found.owner} has another state after slot ${slot} than ${first.owner}: ${parts}`,
@@ -231,8 +287,10 @@ export class ReplicaComparison extends IgnoringObserver {
   }
 }
 
-function summaryOf(node: number, { revision, logTimeMs, digest }: Composite, results: readonly Settlement[]): Summary {
-  return { node, revision, logTimeMs, digest, results };
+/** A state that came from a snapshot has no results. */
+function areAlike(one: Settlement | undefined, other: Settlement | undefined): boolean {
+  if (one === undefined || other === undefined) return true;
+  return one.error === other.error && one.revision === other.revision && sameBytes(one.bytes, other.bytes);
 }
 
 /** Describes how the revision, log time or digest of two replicas differ after a slot. */
@@ -242,15 +300,8 @@ function describeCounters(slot: number, found: Summary, first: Summary): string 
   return `${show(found)} after slot ${slot}, but ${show(first)}`;
 }
 
-function imageOf(owner: string, image: Iterable<Uint8Array>): StateImage {
+function imageOf(owner: string, image: Iterable<Uint8Array>, parts: Parts | null = null): StateImage {
   const chunks = [...image];
-  let hash = 0x811c9dc5;
-  let bytes = 0;
-  for (const chunk of chunks) {
-    // A CRC would not work here: an image may end with its own CRC, and the CRC of such data is
-    // always the same number.
-    for (let index = 0; index < chunk.length; index++) hash = Math.imul(hash ^ chunk[index]!, 0x01000193);
-    bytes += chunk.length;
-  }
-  return { owner, hash: hash >>> 0, bytes, chunks };
+  const hash = chunks.reduce((earlier, chunk) => hashBytes(chunk, earlier), hashBytes(new Uint8Array(0)));
+  return { owner, hash, bytes: chunks.reduce((sum, { length }) => sum + length, 0), chunks, parts };
 }

@@ -76,6 +76,12 @@ test("a failover loses leases, and grants their locks only after their time", as
   assert.ok(coverage["lease lost with its entry"] > 0);
 });
 
+test("rooms that read their node's id are stopped, also if only a former leader knows that they differ", async () => {
+  const { coverage } = await runCleanly(namedPlanOf("stops", 1), 4);
+  for (const event of ["keeper is not the leader", "call of a stopped machine refused", "machine resumed"])
+    assert.ok(coverage[event] > 0, event);
+});
+
 test("a restore ends the leases of its backup", async () => {
   const { coverage } = await runCleanly(namedPlanOf("locks", 2), 2);
   assert.ok(coverage["lease ended by a restore"] > 0);

@@ -92,6 +92,7 @@ import { patientLockRequestBugs } from "./470-patient-lock-requests.ts";
 import { groupedCallBugs } from "./490-grouped-calls.ts";
 import { leaseBugs } from "./500-leases.ts";
 import { requestCopyBugs } from "./510-request-copies.ts";
+import { stopBugs } from "./600-stops.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { healthBugs } from "./320-health.ts";
 import { siteBugs } from "./140-sites.ts";
@@ -196,4 +197,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...groupedCallBugs,
   ...leaseBugs,
   ...requestCopyBugs,
+  ...stopBugs,
 ];

@@ -7,7 +7,7 @@ import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import { JOURNAL, journal } from "../journal.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { type Flaws, type NoteCommand, notes } from "./machines.ts";
+import { BUILT_IN, type Flaws, type NoteCommand, notes } from "./machines.ts";
 
 const CALL = { timeoutMs: 3_000 };
 
@@ -35,11 +35,16 @@ export class Books {
   }
 
   get reducers(): readonly Book[] {
-    return this.all.filter(({ name }) => name !== JOURNAL);
+    return this.all.filter(({ name }) => name !== JOURNAL && name !== BUILT_IN);
+  }
+
+  get builtIn(): Book {
+    return this.all.find(({ name }) => name === BUILT_IN)!;
   }
 
   async open(client: VirtualClient): Promise<void> {
     const [inPlace, plain] = [client.machine(journal()), client.machine(notes("notes"))];
+    const own = client.machine(notes(BUILT_IN));
     const rooms = client.keyed(keyed(notes("rooms")));
     const [room, joined] = [rooms.at("room"), rooms.at("joined")];
     const commit: Book["call"] = async (command, options) => {
@@ -57,6 +62,7 @@ export class Books {
       { name: "notes", group: MAIN_GROUP, call: (...call) => plain.call(...call), read: (at) => plain.read(false, at) },
       { name: "room", group: one.group, call: (...call) => room.call(...call), read: (at) => room.read(false, at) },
       { name: "joined", group: other.group, call: commit, read: (at) => joined.read(false, at) },
+      { name: BUILT_IN, group: MAIN_GROUP, call: (...call) => own.call(...call), read: (at) => own.read(false, at) },
     );
   }
 

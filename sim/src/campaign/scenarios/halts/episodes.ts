@@ -2,7 +2,8 @@
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { GroupMachines, promiseOf } from "@quorate/cluster";
 import { openSalvage, type Replica, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
-import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { type MachineStop, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
 import { eventually, PATIENT } from "../../../world/facts/patience.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { NodeOptions } from "../../../world/node-options.ts";
@@ -88,22 +89,30 @@ const skipByOrder: Episode = async (stage) => {
   return book;
 };
 
+/** A node that has answered with the wrong result stops the machine, unless that is built in. Any other node is repaired. */
 const returnWrongResult: Episode = async ({ run, cluster, random, flaws, books }) => {
-  const book = random.pick(books.reducers.slice(0, 2));
+  const book = random.pick([...books.reducers.slice(0, 2), books.builtIn]);
   const [word, node] = [books.newWord(book), random.pick(cluster.nodes)];
   flaws.wrongResults.set(word, node.id);
   const repairs = (): number => node.replica(book.group)!.status().counters["snapshots-installed"] ?? 0;
+  const findStop = (): MachineStop | undefined => node.replica(book.group)!.state().stops?.[0];
   const before = repairs();
-  if ((await books.write(book, { word })) === null)
-    await eventually(run.world, "V14", () =>
-      repairs() > before ? undefined : `node ${node.id} keeps its wrong result`,
-    );
+  if ((await books.write(book, { word })) !== null && !flaws.completed.has(word)) return book;
+  await eventually(run.world, "V14", () =>
+    repairs() > before || findStop() !== undefined ? undefined : `node ${node.id} keeps its wrong result`,
+  );
+  await eventually(run.world, "V14", () => {
+    const stop = findStop();
+    if (stop !== undefined) cluster.groups[book.group - MAIN_GROUP]!.operator.resumeMachine(stop.machine);
+    return stop && `"${stop.machine}" does not resume`;
+  });
   return book;
 };
 
+/** Without a majority, a difference in one of Quorate's own machines halts the group. */
 const trustOneState: Episode = async (stage) => {
   const { run, cluster, random, flaws, books } = stage;
-  const book = random.pick(books.reducers.slice(0, 2));
+  const book = books.builtIn;
   const [word, node] = [books.newWord(book), random.pick(cluster.nodes)];
   flaws.impure.add(word);
   if ((await books.write(book, { word })) !== null && !flaws.completed.has(word)) return book;
@@ -195,7 +204,8 @@ const failImage: Episode = async ({ run, cluster, random, flaws, books }) => {
 
 /** A node that needs a peer's snapshot and cannot load it must fail, blame its machine, and recover with mended code. */
 const failInstall: Episode = async ({ run, cluster, random, flaws, books }) => {
-  const book = books.reducers[0]!;
+  // With a machine of the application, the node might become the keeper, and need no snapshot.
+  const book = books.builtIn;
   const [word, node] = [books.newWord(book), random.pick(cluster.nodes)];
   flaws.wrongResults.set(word, node.id);
   flaws.failingRestore = node.id;

@@ -4,6 +4,8 @@ import { fromReducer, type MachineDefinition, type Room, type Shape } from "@quo
 import { journal } from "../journal.ts";
 
 export const ALARM_MS = 200;
+/** By its name, this machine counts as one of Quorate's own. The log cannot stop it, so a difference in it halts replicas. */
+export const BUILT_IN = "quorate.notes";
 /** Each fails the command on all replicas alike. */
 export const MISTAKES = ["throws", "changes a list", "changes a map", "reads the date", "returns a function"] as const;
 
@@ -92,7 +94,8 @@ export function machinesOf(flaws: Flaws, node: number): readonly MachineDefiniti
     },
     onRestore: () => failOn(flaws.failingRestore, flaws.restoreOverflows),
   });
-  return [own, notes("notes", flaws, node), keyed(notes("rooms", flaws, node))] as MachineDefinition<Shape>[];
+  const reducers = [notes("notes", flaws, node), notes(BUILT_IN, flaws, node), keyed(notes("rooms", flaws, node))];
+  return [own, ...reducers] as MachineDefinition<Shape>[];
 }
 
 function complete(flaws: Flaws, node: number, during: string, word: string): void {

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { type Code, QuorateError } from "@quorate/base";
 import { FAULT_KINDS, type FaultKind } from "../../../world/facts/fault.ts";
 import { eventually } from "../../../world/facts/patience.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
@@ -11,6 +11,8 @@ import { Flaws, machinesOf, notes } from "./machines.ts";
 
 const EPISODE_COUNT = 4;
 const FAULTS_MS = 600;
+/** A halted group or a stopped machine may refuse a watch for good. */
+const WATCH_REFUSALS: readonly Code[] = ["DIVERGED", "OUT_OF_RESOURCES", "MACHINE_STOPPED"];
 const HARMLESS_KINDS: readonly FaultKind[] = ["pause", "starve", "delay", "reorder", "disk-stall"];
 
 /** The application's machines exhaust the stack, differ between nodes or throw, and an operator gets them going again. */
@@ -62,8 +64,7 @@ function watchNotes(run: ScenarioRun, client: VirtualClient): () => string {
       try {
         for await (const state of client.machine(notes("notes")).watch(null, { timeoutMs: 0 })) ({ words } = state);
       } catch (error) {
-        // A halted group may refuse a watch for good.
-        if (!(error instanceof QuorateError) || !["DIVERGED", "OUT_OF_RESOURCES"].includes(error.code)) throw error;
+        if (!(error instanceof QuorateError) || !WATCH_REFUSALS.includes(error.code)) throw error;
       }
     }
   };

@@ -1,0 +1,121 @@
+/** Orders of events that random faults seldom give. Each begins with equal replicas and a diary that runs, and no fault strikes. */
+import { NO_KEEPER } from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
+import { eventually, PATIENT } from "../../../world/facts/patience.ts";
+import { awaitRecovery } from "../../../world/recovery.ts";
+import type { VirtualNode } from "../../../world/virtual-node.ts";
+import type { VirtualClient } from "../../../world/virtual-world.ts";
+import type { Stage } from "./stage.ts";
+
+type Story = (stage: Stage, client: VirtualClient) => Promise<void>;
+
+/** More than the fewest `checkpointEntries` of a stage. */
+const WRITES_FOR_CHECKPOINT = 25;
+/** Long enough for an election and an audit, and for the voters to tell the leader their claims. */
+const CLAIMS_MS = 2_000;
+
+/** Stop rule 4. */
+const repairFollower: Story = async (stage, client) => {
+  const { run, cluster, checker, writers } = stage;
+  const { group, leader } = await writeAndSeal(stage, client);
+  const follower = run.random("follower").pick(listVoters(stage, group).filter((node) => node !== leader));
+  const stopCount = checker.stops.length;
+  await writers.write(client, "answer", follower.id, PATIENT);
+  await stage.awaitEquality();
+  if ((await cluster.leader(group)) === leader && checker.stops.length > stopCount)
+    run.fail("D11", `only node ${follower.id} has differed, and it has answered nobody, but the diary is stopped`);
+};
+
+/** Stop rules 4 and 6: the new leader agrees with the majority, and only the old one knows what a caller was told. */
+const objectAfterHandover: Story = async (stage, client) => {
+  const { run, cluster, checker, writers } = stage;
+  const { group, leader } = await writeAndSeal(stage, client);
+  const next = listVoters(stage, group).find((node) => node !== leader)!;
+  const { ranAt } = checker.groups.get(group)!;
+  checker.areAllReachable = run.world.hasDefaultLimits;
+  // The first write uses up the audit that may be due, and which would share its batch with the second.
+  for (const source of ["nothing", leader.id] as const) await writers.write(client, "answer", source, PATIENT);
+  if (checker.groups.get(group)!.ranAt > ranAt) cluster.groups[group - MAIN_GROUP]!.operator.transferTo(next.id);
+  await stage.awaitEquality();
+  checker.areAllReachable = false;
+};
+
+/** Stop rule 7. */
+const loseKeeper: Story = async (stage, client) => {
+  const { run, cluster, checker, writers } = stage;
+  const { group } = await writeAndSeal(stage, client);
+  let keeper: VirtualNode | undefined;
+  checker.onDispute = (id) => run.world.time.after(0, () => (keeper ??= cluster.node(id)).kill());
+  await writers.write(client, "answer", "node id", PATIENT);
+  await eventually(run.world, "D11", () => (keeper === undefined ? "the diary is not stopped" : ""));
+  checker.onDispute = () => undefined;
+  await eventually(
+    run.world,
+    "D17",
+    async () => {
+      await stage.checkService(client);
+      return checker.groups.get(group)!.keeper === null ? "" : "the dispute waits for a keeper that is gone";
+    },
+    { pollMs: 1_500 },
+  );
+  keeper!.supervisor.start();
+};
+
+/** Stop rule 8: the nodes replay their logs with changed code, serve for a while, and get the old code back. */
+const changeCode: Story = async (stage, client) => {
+  const { run, checker, writers } = stage;
+  await writers.write(client, "answer", "edition", PATIENT);
+  const { group } = await writeAndSeal(stage, client);
+  const stopCount = checker.stops.length;
+  await restartAll(stage, 1);
+  await run.world.sleep(CLAIMS_MS);
+  // A replica whose checkpoint has the word replays nothing, and repairs the others.
+  await eventually(run.world, "D11", () => {
+    const isInDoubt = stage.cluster.nodes.some((node) => node.replicaOf(group)?.state().isInDoubt);
+    return isInDoubt && checker.groups.get(group)!.keeper === null
+      ? "replicas are in doubt, but nothing is stopped"
+      : "";
+  });
+  await run.world.sleep(CLAIMS_MS);
+  if (checker.groups.get(group)!.keeper === NO_KEEPER) {
+    run.hit("all replicas refuted");
+    await stage.checkService(client);
+    for (let count = 0; count < WRITES_FOR_CHECKPOINT; count++)
+      await (group === MAIN_GROUP ? client.kv : client.keyspace("probes")).put("probe", "", PATIENT);
+  }
+  await restartAll(stage, 0);
+  await eventually(run.world, "D14", () =>
+    checker.groups.get(group)!.keeper === null ? "" : "the old code is back, but the dispute stays open",
+  );
+  // Nothing may be lost, so these stops excuse nothing.
+  checker.stops.length = stopCount;
+};
+
+export const STORIES: Readonly<Record<string, Story>> = {
+  "follower repaired without a stop": repairFollower,
+  "old leader objected": objectAfterHandover,
+  "keeper lost": loseKeeper,
+  "code changed and taken back": changeCode,
+};
+
+/** Writes a deterministic word, and waits until the log has sealed it. Returns its group, and the leader of that. */
+async function writeAndSeal(stage: Stage, client: VirtualClient): Promise<{ group: number; leader: VirtualNode }> {
+  const { run, cluster, checker, writers } = stage;
+  const before = new Map(checker.groups.entries().map(([id, { ranAt }]) => [id, ranAt]));
+  await eventually(run.world, "D11", () => writers.write(client, "answer", "nothing", PATIENT));
+  const [group, log] = [...checker.groups].findLast(([id, { ranAt }]) => ranAt > (before.get(id) ?? 0))!;
+  await eventually(run.world, "D11", () => (log.sealedTo >= log.ranAt ? "" : `group ${group} seals no audit`));
+  return { group, leader: await cluster.leader(group) };
+}
+
+function listVoters({ cluster }: Stage, group: number): VirtualNode[] {
+  return cluster.groups[group - MAIN_GROUP]!.operator.targetVoterIds().map((id) => cluster.node(id));
+}
+
+async function restartAll(stage: Stage, edition: number): Promise<void> {
+  const { cluster } = stage;
+  stage.edition = edition;
+  for (const node of cluster.nodes) node.kill();
+  for (const node of cluster.nodes) node.supervisor.start();
+  await awaitRecovery(cluster);
+}
