@@ -13,7 +13,7 @@ import {
   type NodeState,
   REMOVED_MAX,
 } from "@quorate/catalog";
-import { machineSuite } from "../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../packages/quorate/src/machine-suite/index.ts";
 import { FIRST_KEYED_GROUP, initialGroupMap, GROUPS_MAX } from "@quorate/ranges";
 import * as fc from "fast-check";
 import { generateValue } from "../../sim/src/world/generate-value.ts";

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fromReducer, type MachineDefinition, type ReducerShape } from "@quorate/machine";
 import { guardSources } from "@quorate/server/guard-sources";
-import { machineSuite } from "../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../packages/quorate/src/machine-suite/index.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 // As an import of `quorate` does.

@@ -1,19 +1,18 @@
 /**
- * Makes the clocks and random sources of the platform safe within a function of a reducer, which runs on every replica.
+ * Makes the clocks and random sources of the platform safe within a function of a machine, which runs on every replica.
  *
  * - A clock shows the time of the log's entry. It cannot fail instead: a logger reads it, perhaps on one replica only.
  * - A random source works, but the call fails once the function has ended. So a `catch` cannot hide the failure, and no
  *   library is interrupted halfway. Seeded numbers would be predictable, and a library could keep them for later.
+ *   Only in a hand-written machine does it throw at once.
+ * - The time zone is UTC and the locale is en-US, if the log has the rule `fixesSurroundings`.
  *
  * This file replaces `Date` and `structuredClone` for the time of a call or a batch, so it also works on top of fake timers. Libraries
- * store the other functions, so the server and the simulator wrap those for good, and call `findGuardedClock` and `noteRandomness`.
+ * store the other functions, so the server and the simulator wrap those for good (`surroundings/sources.ts`).
  */
-import { createTemporalClock, TEMPORAL_CLOCKS } from "./derived-clocks.ts";
 import { type EntryTime, guards, noteMistake } from "./guards.ts";
 import { ignoreRejectionsIn } from "./value/stray-promises.ts";
 import { withoutViews } from "./value/views.ts";
-
-export type PlatformSource = (...values: never[]) => unknown;
 
 /** The clocks stand still, so a loop that waits for one would never end. */
 const CLOCK_READS_MAX = 1_000_000;
@@ -41,18 +40,34 @@ export function guardCall<T>(name: string, time: EntryTime, run: () => T): T {
   if (guards.platform === "shared") replacePlatform();
   guards.mistake = "";
   guards.clockReadsMax = guards.clockReads + CLOCK_READS_MAX;
+  const { isUniform } = guards;
   let returned: T | undefined;
   try {
     guards.time = time;
+    guards.isUniform = time.isUniform;
     returned = run();
   } catch (error) {
     if (guards.mistake === "") throw error;
   } finally {
     guards.time = null;
+    guards.isUniform = isUniform;
   }
   if (guards.mistake === "") return returned as T;
   ignoreRejectionsIn(returned);
   throw mistakeOfReducer(`"${name}" ${guards.mistake}`);
+}
+
+/** Calls `run` in the zone and locale of the steps, but with the real clocks and random sources. */
+export function runUniformly<T>(run: () => T): T {
+  if (guards.isUniform === true) return run();
+  if (guards.platform === "plain") return shareReplacements(() => runUniformly(run));
+  if (guards.platform === "shared") replacePlatform();
+  try {
+    guards.isUniform = true;
+    return run();
+  } finally {
+    guards.isUniform = false;
+  }
 }
 
 /** Lets all guarded calls within `run` share one replacement of the globals, which costs more than a small command. */
@@ -87,6 +102,16 @@ function replacePlatform(): void {
   guards.platform = "replaced";
 }
 
+/**
+ * Replaces `Date` for good, so that a module cannot store or extend the unguarded one. Only for a process that has not
+ * loaded the application yet: its libraries may recognize a date by the identity of the constructor.
+ */
+export function keepDateGuarded(): void {
+  const date = platform.Date;
+  if (date === guardedDate || Object.isFrozen(date.prototype)) return;
+  plainDate = guardedDate = platform.Date = date.prototype.constructor = guardDate(date, true);
+}
+
 /** Returns an error that tests report, although a reducer may throw at will. */
 export function mistakeOfReducer(message: string): TypeError {
   return Object.defineProperty(new TypeError(message), MISTAKE, { value: true });
@@ -101,28 +126,11 @@ export function noteRandomness(source: string): void {
   noteMistake(
     `used ${source}, which gives each replica another value. Draw the value in the client and pass it in the command, or make an id from at.revision.`,
   );
+  if (guards.time?.changesInPlace === true) throw new TypeError(guards.mistake);
 }
 
-/** Returns what replaces the function `name` of the platform within a guarded call; undefined for a random source. */
-export function findGuardedClock(name: string): PlatformSource | undefined {
-  if (name in CLOCKS) return CLOCKS[name];
-  const temporal = TEMPORAL_CLOCKS.find((each) => name === `Temporal.Now.${each}`);
-  return temporal && createTemporalClock(temporal, () => readTime().dateMs);
-}
-
-const CLOCKS: Readonly<Record<string, PlatformSource>> = {
-  "Date.now": () => readTime().dateMs,
-  "performance.now": () => readTime().logTimeMs,
-  "process.uptime": () => readTime().logTimeMs / 1_000,
-  "process.hrtime.bigint": () => BigInt(Math.floor(readTime().logTimeMs * 1_000)) * 1_000n,
-  "process.hrtime"([seconds, nanoseconds]: readonly [number, number] = [0, 0]) {
-    const micros = Math.floor(readTime().logTimeMs * 1_000) - seconds * 1e6 - Math.floor(nanoseconds / 1_000);
-    const whole = Math.floor(micros / 1e6);
-    return [whole, (micros - whole * 1e6) * 1_000];
-  },
-};
-
-function readTime(): EntryTime {
+/** Returns what the clocks show in the present guarded call. */
+export function readTime(): EntryTime {
   if (++guards.clockReads <= guards.clockReadsMax) return guards.time!;
   noteMistake(
     `read the clock more than ${CLOCK_READS_MAX} times. The clock stands still within a step, so read it once, and use a timer to wait.`,
@@ -130,14 +138,21 @@ function readTime(): EntryTime {
   throw new TypeError(guards.mistake);
 }
 
-/** A module that is loaded within a call may keep this constructor, so it also works outside of calls. */
-function guardDate(plain: DateConstructor): DateConstructor {
+/**
+ * A module that is loaded within a call may keep this constructor, so it also works outside of calls.
+ *
+ * @param isLasting - leaves `now` to its wrapper, so that a library can wrap it once more.
+ */
+function guardDate(plain: DateConstructor, isLasting: boolean = false): DateConstructor {
   const now = (): number => (guards.time === null ? plain.now() : readTime().dateMs);
   const guarded: DateConstructor = new Proxy(plain, {
-    get: (target, key) => (key === "now" ? now : (Reflect.get(target, key) as unknown)),
+    get: (target, key) => (key === "now" && !isLasting ? now : (Reflect.get(target, key) as unknown)),
     apply: () => String(new plain(now())),
-    construct: (target, values, kind) =>
-      Reflect.construct(target, values.length === 0 ? [now()] : values, kind === guarded ? target : kind) as object,
+    construct(target, values, kind) {
+      const given = values.length === 0 ? [now()] : values;
+      const inUtc = guards.isUniform === true ? guards.toUtcArguments?.(given) : undefined;
+      return Reflect.construct(target, inUtc ?? given, kind === guarded ? target : kind) as object;
+    },
   });
   return guarded;
 }

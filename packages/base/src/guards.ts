@@ -4,6 +4,10 @@
 export interface EntryTime {
   readonly dateMs: number;
   readonly logTimeMs: number;
+  /** Whether the log has the rule `fixesSurroundings`. */
+  readonly isUniform?: boolean;
+  /** Whether the called function changes its state in place, so that a random source must throw at once. */
+  readonly changesInPlace?: boolean;
 }
 
 interface Guards {
@@ -16,6 +20,15 @@ interface Guards {
   mistake: string;
   /** Within `shareReplacements`, it is `shared` until a call has replaced the globals. */
   platform: "plain" | "shared" | "replaced";
+  /** Whether the running code gets UTC and en-US, whatever the process has. */
+  isUniform?: boolean | undefined;
+  /** Returns the arguments for `new Date` that mean in UTC what `values` mean in local time. */
+  toUtcArguments?: (values: unknown[]) => unknown[];
+  hasWrappedIntl?: boolean;
+  /** See `prepareForMachines`. */
+  runsMachines?: boolean;
+  /** The buffers that were filled with random bytes before `runsMachines`. */
+  pools?: Set<WeakRef<object>>;
 }
 
 /** A machine's file may import another copy of this package, so all copies share one object. */

@@ -210,3 +210,4 @@ export { describeGroupStop, type GroupStop, groupStopError } from "./contract/st
 export { machineOfStoppedAddress, stoppedAddress } from "./contract/stopped-address.ts";
 export { orderActivation, type StopOrder } from "./stops/orders.ts";
 export type { Opinion, ReleaseVersion, Review, ReviewedCommand, Reviewer, ReviewTime } from "./contract/review.ts";
+export { beginRestore, guardMachine } from "./step/hand-written.ts";

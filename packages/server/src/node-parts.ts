@@ -305,7 +305,8 @@ export class NodeParts {
       cluster,
       id,
       pid: process.pid,
-      nodeJs: process.versions.node,
+      // Builds of one version differ in this global, which a machine may use.
+      nodeJs: process.versions.node + ("Temporal" in globalThis ? "" : " without Temporal"),
       initialNodes,
       join,
       autoRejoin: this.#options.autoRejoin,

@@ -1,13 +1,13 @@
 /** The globals that deployed code sees in a runner (deploy rule 22), with seeded random numbers. */
 import { ambient, requireDate } from "@quorate/app";
-import { createTemporalClock, TEMPORAL_CLOCKS } from "@quorate/base";
+import { findOwner, SOURCES } from "@quorate/base";
 import { toOwnRealm } from "./own-realm.ts";
 import { seededCrypto } from "./seeded-crypto.ts";
 
 type Target = Record<string, unknown>;
 
-const globals = globalThis as unknown as Target & Record<"crypto" | "performance", Target>;
-const temporalNow = (globals["Temporal"] as { readonly Now: Target } | undefined)?.Now;
+const globals = globalThis as unknown as Target;
+const ROOM_SOURCES = SOURCES.filter((source) => source.isInRooms === true && findOwner(source) !== undefined);
 const RealDate = globals["Date"] as DateConstructor;
 const clone = globals["structuredClone"] as (value: unknown) => unknown;
 
@@ -21,25 +21,39 @@ export function withRoomGlobals<T>(dateMs: number | null, random: () => number, 
       Reflect.construct(RealDate, input.length === 0 ? [now()] : input, kind === date ? RealDate : kind) as Date,
     get: (_, name) => (name === "now" ? now : (Reflect.get(RealDate, name) as unknown)),
   });
-  const { getRandomValues, randomUUID } = seededCrypto(draw);
-  const replacements: readonly (readonly [target: Target, name: string, value: unknown])[] = [
-    [globals, "Date", date],
-    [globals, "structuredClone", (value: unknown) => toOwnRealm(clone(ambient().snapshotOf?.(value) ?? value))],
-    [Math as unknown as Target, "random", chance("Math.random()", random)],
-    [globals.performance, "now", now],
-    [globals.crypto, "getRandomValues", getRandomValues],
-    [globals.crypto, "randomUUID", randomUUID],
-    ...(temporalNow === undefined
-      ? []
-      : TEMPORAL_CLOCKS.map((name) => [temporalNow, name, createTemporalClock(name, now)] as const)),
-  ];
-  const before = replacements.map(([target, name]) => target[name]);
-  for (const [target, name, value] of replacements) target[name] = value;
+  const draws: Target = { ...seededCrypto(draw), random: chance("Math.random()", random) };
+  const time = {
+    get dateMs(): number {
+      return now();
+    },
+    get logTimeMs(): number {
+      return now();
+    },
+  };
+  const undos = ROOM_SOURCES.map((source) => {
+    const { key, show, isGetter } = source;
+    const value = show === undefined ? draws[key] : (...values: never[]) => show(time, values);
+    return replace(findOwner(source)!, key, isGetter === true ? { get: value as () => unknown } : { value });
+  });
+  const before = { Date: globals["Date"], structuredClone: globals["structuredClone"] };
+  globals["Date"] = date;
+  globals["structuredClone"] = (value: unknown) => toOwnRealm(clone(ambient().snapshotOf?.(value) ?? value));
   try {
     return work();
   } finally {
-    for (const [index, [target, name]] of replacements.entries()) target[name] = before[index];
+    Object.assign(globals, before);
+    for (const undo of undos) undo();
   }
+}
+
+/** Returns the function that undoes it. */
+function replace(target: object, key: string, descriptor: PropertyDescriptor): () => void {
+  const before = Object.getOwnPropertyDescriptor(target, key);
+  Object.defineProperty(target, key, { ...descriptor, configurable: true });
+  return () => {
+    if (before === undefined) Reflect.deleteProperty(target, key);
+    else Object.defineProperty(target, key, before);
+  };
 }
 
 function chance(name: string, draw: () => number): () => number {

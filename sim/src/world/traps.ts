@@ -1,4 +1,4 @@
-import { findGuardedClock, guards, noteRandomness, TEMPORAL_CLOCKS } from "@quorate/base";
+import { callGuarded, findOwner, isGuarded, type Method, SOURCES } from "@quorate/base";
 
 type Target = Record<string, unknown>;
 
@@ -48,39 +48,24 @@ const TIMER_FUNCTIONS = [
 ];
 /** These cannot make two runs differ, so they stay real where they have no stand-in. */
 const HARMLESS = /clear|^process\.(?:exit|abort|kill)$|^os\./u;
-const RANDOM_FUNCTIONS = ["getRandomValues", "randomUUID"];
-export const NAMES_OF_RANDOM_BYTES: readonly string[] = ["randomBytes", "pseudoRandomBytes", "prng", "rng"];
+const SIMULATED_SOURCES = SOURCES.filter(({ isSimulated }) => isSimulated);
 
 /** Returns the forbidden functions. Those that this platform lacks have no target. */
 function listForbidden(): readonly Forbidden[] {
-  const { Math, Date, performance, crypto, process, AbortSignal, Temporal } = globals;
+  const { AbortSignal } = globals;
   const timersPromises = findBuiltinModule("node:timers/promises");
   return [
     { target: globals, object: "", names: TIMER_FUNCTIONS },
     { target: globals, object: "", names: ["fetch"] },
-    { target: Date, object: "Date", names: ["now"] },
-    { target: Temporal?.["Now"] as Target | undefined, object: "Temporal.Now", names: TEMPORAL_CLOCKS },
-    { target: Math, object: "Math", names: ["random"] },
-    { target: performance, object: "performance", names: ["now", "mark"] },
-    { target: crypto, object: "crypto", names: RANDOM_FUNCTIONS },
+    ...SIMULATED_SOURCES.map((source) => ({
+      target: findOwner(source) as Target | undefined,
+      object: source.name.slice(0, source.name.lastIndexOf(".")),
+      names: [source.key],
+    })),
     { target: AbortSignal, object: "AbortSignal", names: ["timeout"] },
-    { target: process?.["hrtime"] as Target | undefined, object: "process.hrtime", names: ["bigint"] },
-    { target: process, object: "process", names: ["hrtime", "uptime"] },
     { target: findBuiltinModule("node:timers"), object: "timers", names: TIMER_FUNCTIONS },
     { target: timersPromises, object: "timers/promises", names: TIMER_FUNCTIONS },
     { target: timersPromises?.["scheduler"] as Target | undefined, object: "scheduler", names: ["wait", "yield"] },
-    {
-      target: findBuiltinModule("node:crypto"),
-      object: "crypto",
-      names: [
-        ...RANDOM_FUNCTIONS,
-        ...NAMES_OF_RANDOM_BYTES,
-        "randomInt",
-        "randomFill",
-        "randomFillSync",
-        "randomUUIDv7",
-      ],
-    },
   ];
 }
 
@@ -112,7 +97,7 @@ export function keepTraps(find: FindStandIn): void {
   installTraps([
     ...listForbidden(),
     { target: globals["process"], object: "process", names: ["exit", "abort", "kill"] },
-    { target: findBuiltinModule("node:os"), object: "os", names: ["hostname", "uptime"] },
+    { target: findBuiltinModule("node:os"), object: "os", names: ["hostname"] },
   ]);
 }
 
@@ -186,19 +171,19 @@ function callNow(work: () => object): object {
 }
 
 function createTrap(original: PlatformFunction, name: string): object {
+  const source = SIMULATED_SOURCES.find((each) => each.name === name);
   const find = (): PlatformFunction => {
-    // A reducer meets the same guards as on a real node.
-    if (guards.time !== null) {
-      const clock = findGuardedClock(name);
-      if (clock !== undefined) return clock;
-      if (/^(?:Math|crypto)\./u.test(name)) noteRandomness(`${name}()`);
-    }
     const standIn = (findStandIn ?? findBetweenRuns)(name, original) ?? (HARMLESS.test(name) ? original : undefined);
     if (standIn !== undefined) return standIn;
     throw new Error(`${name} was called inside a simulated run: use the clock or the seed that was handed in`);
   };
   const trap: object = new Proxy(original, {
-    apply: (_target, self, values) => Reflect.apply(find(), self, values) as unknown,
+    apply(_target, self, values) {
+      if (source === undefined || !isGuarded(source)) return Reflect.apply(find(), self, values) as unknown;
+      // A machine meets the same guards as on a real node.
+      const proceed: Method = (...given) => Reflect.apply(source.show ? original : find(), self, given) as unknown;
+      return callGuarded(source, proceed, self, values);
+    },
     construct(target, values, newTarget) {
       const isNow = values.length === 0 && find() !== original;
       const given = isNow ? [(globals["Date"]!["now"] as () => number)()] : values;

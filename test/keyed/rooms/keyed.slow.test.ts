@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyed, type KeyedShape } from "@quorate/keyed";
 import { compose, encodeBatch, DELETE_STATE, fromReducer, machineAddress } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { imageBytes, LogOfMachines, restored } from "../../machine/log-of-machines.ts";
 import { keysQuery } from "./keys-query.ts";
 

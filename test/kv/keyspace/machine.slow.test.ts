@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyspaceCodecs, keyspaceMachine, type KeyspaceShape, parseRoutingKey, prefixSpan } from "@quorate/kv";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { ALL_KEYS, hasKey, tenantPrefix } from "@quorate/ranges";
 import * as fc from "fast-check";
 import { MoreBytesNeeded } from "../../../packages/kv/src/machine/bytes.ts";

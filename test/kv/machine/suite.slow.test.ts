@@ -1,6 +1,6 @@
 import { test } from "node:test";
 import { kvMachine, type KvShape } from "@quorate/kv";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { bytes } from "../log-of-one.ts";
 
 const KEYS = ["a", "ab", "b", "\u{10000}", "\uffff"];

@@ -1,6 +1,6 @@
 import { test } from "node:test";
 import { lockMachine, type LockMode, type LockShape } from "@quorate/lock";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { want } from "../log-of-one.ts";
 
 const locks = ["a", "b", "c"];

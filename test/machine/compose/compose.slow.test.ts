@@ -18,7 +18,7 @@ import {
   type Settlement,
   settlementError,
 } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { digestReply, digestStep } from "../../../packages/machine/src/contract/digest.ts";
 import { begun } from "../begun.ts";
 import {
@@ -41,7 +41,7 @@ function words(settlement: Settlement): string {
   return new TextDecoder().decode(settlement.bytes);
 }
 
-for (const { name, run } of machineSuite<AlarmShape>(alarms, {
+for (const { name, run } of machineSuite(alarms, {
   command: (random) => [`text ${Math.floor(random() * 9)}`, Math.floor(random() * 200)],
   query: (random) => `text ${Math.floor(random() * 9)}`,
 })) {

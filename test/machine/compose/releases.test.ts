@@ -11,7 +11,7 @@ import {
   type MachineDefinition,
   type Shape,
 } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { imageBytes, LogOfMachines, restored } from "../log-of-machines.ts";
 
 /** Two replicas of one log, of which only the second one already runs the next release. */

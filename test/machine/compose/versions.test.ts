@@ -10,7 +10,7 @@ import {
   type MachineDefinition,
   settlementError,
 } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { begun } from "../begun.ts";
 import { alarms, imageBytes, LogOfMachines, notes, repliesOf, restored } from "../log-of-machines.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { type At, compose, fromReducer, recordImage } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { imageBytes, LogOfMachines, notes, restored } from "../log-of-machines.ts";
 
 const counter = fromReducer<number, number, number>({

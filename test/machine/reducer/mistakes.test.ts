@@ -6,7 +6,7 @@ import { compileFunction } from "node:vm";
 import { DELETE_STATE, fromReducer, PersistentMap, refuse } from "@quorate/machine";
 import { guardSources } from "@quorate/server/guard-sources";
 import lodash from "lodash";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { KINDS, OneReducer } from "../one-reducer.ts";
 
 guardSources();
@@ -299,4 +299,16 @@ test("a step gets the parts that it has not replaced without a new copy", () => 
   const one = new OneReducer(reducerOf({ initial: { accounts: accountsOf(100), count: 0 }, apply }));
   for (let count = 0; count < 3; count++) one.call(null);
   assert.equal(seen.size, 1);
+});
+
+test("the suite accepts a schema that adds defaults or converts its input, but not one that counts its calls", () => {
+  const run = (validate) => {
+    const input = { set: { "~standard": { validate: (value) => ({ value: validate(value) }) } } };
+    const machine = reducerOf({ apply: undefined, input, commands: { set: (_state, given) => [String(given), null] } });
+    for (const check of machineSuite(machine, { command: () => ["set", "a"], runs: 1, steps: 5 })) check.run();
+  };
+  run((sku) => ({ sku, count: 1, dateMs: Date.now() }));
+  run((path) => new URL(path, "https://example.org"));
+  let calls = 0;
+  assert.throws(() => run(() => calls++), /is decoded to/);
 });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { compileFunction } from "node:vm";
 import { decodeWithMaps, encodeWithMaps, lowerKnobs } from "@quorate/base";
 import { fromReducer, PersistentMap, readWholeImage } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import * as fc from "fast-check";
 import { KINDS, OneReducer } from "../one-reducer.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyed } from "@quorate/keyed";
 import { fromReducer, refuse } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 
 const OPTIONS = { command: () => "command", runs: 1, steps: 4 };
 const reducerOf = (name: string, act) =>

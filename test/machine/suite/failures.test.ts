@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decodeCbor } from "@quorate/base";
 import { keyed } from "@quorate/keyed";
 import { fromReducer } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { assertSameImage, observeImage } from "../../../packages/quorate/src/machine-suite/observed-image.ts";
 import { assertSame, observeBytes } from "../../../packages/quorate/src/machine-suite/observed.ts";
 

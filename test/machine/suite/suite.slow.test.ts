@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { type MachineDefinition, recordImage } from "@quorate/machine";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import { alarms, type AlarmShape } from "../log-of-machines.ts";
 
 type Machine = ReturnType<typeof alarms.create>;
@@ -31,7 +31,7 @@ function planted(
 
 /** Runs the suite, and returns the names of the checks that fail. */
 function failures(definition: MachineDefinition<AlarmShape>): string[] {
-  const checks = machineSuite<AlarmShape>(definition, {
+  const checks = machineSuite(definition, {
     command: (random) => [`text ${Math.floor(random() * 5)}`, Math.floor(random() * 300)],
     query: (random) => `text ${Math.floor(random() * 5)}`,
     ...(watches(definition) ? { watch: () => null } : {}),

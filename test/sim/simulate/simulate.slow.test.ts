@@ -5,7 +5,7 @@ import { operation } from "@quorate/kv";
 import { keyed } from "@quorate/keyed";
 import { fromReducer, refuse, type Room } from "@quorate/machine";
 import { IS_ABRIDGED, releaseTest } from "../../abridged.ts";
-import { machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
+import { listChecks as machineSuite } from "../../../packages/quorate/src/machine-suite/index.ts";
 import type { Quorate } from "@quorate/sdk";
 import { type SimulationOptions, findFailure } from "@quorate/sim";
 import {

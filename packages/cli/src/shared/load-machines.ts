@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 
 import { Option } from "commander";
 
-import { QuorateError } from "@quorate/base";
+import { keepDateGuarded, prepareForMachines, QuorateError } from "@quorate/base";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
 import { guardSources } from "@quorate/server/guard-sources";
@@ -42,7 +42,10 @@ export function groupsOption(): Option {
  * @throws QuorateError `BAD_OPTION` if a file cannot be imported or exports no state machine.
  */
 export async function loadMachines(files: readonly string[]): Promise<readonly MachineDefinition<Shape>[]> {
+  if (files.length === 0) return [];
   guardSources();
+  prepareForMachines();
+  keepDateGuarded();
   const loaded = await Promise.all(files.map(importMachines));
   return loaded.flat();
 }

@@ -507,13 +507,16 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   #upgrader(): Upgrader<State> {
+    const convertAt = (time: EntryTime) => (state: State, from: number, to: number) =>
+      this.#upgradeState({ state, dueMs: Infinity }, from, to, time).state;
     const { name, version, versionMin = version, hasUpgrade } = this.#kind;
     return {
       name,
       versionMin,
       hasUpgrade,
       states: this.#states,
-      convert: (state, from, to) => this.#upgradeState({ state, dueMs: Infinity }, from, to, PROOF_TIME).state,
+      convert: convertAt({ ...PROOF_TIME, isUniform: rulesOf(this.#context.logVersion).fixesSurroundings }),
+      convertLocally: convertAt(PROOF_TIME),
     };
   }
 

@@ -55,6 +55,8 @@ export interface Upgrader<State> {
   readonly hasUpgrade: boolean;
   readonly states: KeyStates<State>;
   convert(state: State, from: number, to: number): State;
+  /** Converts in the zone and locale of the process, as for the proofs from before the log rule `fixesSurroundings`. */
+  convertLocally(state: State, from: number, to: number): State;
 }
 
 /** Returns a proof for each step after `from`, the version in force, up to `to`. */
@@ -91,8 +93,10 @@ export function neededProofs<State>(proofs: readonly UpgradeProof[], { versions 
 /** @throws QuorateError `LOG_OLDER` if this release has lost a step that a stored key needs. */
 export function requireUpgrades<State>(upgrader: Upgrader<State>, proofs: readonly UpgradeProof[]): void {
   const { name, versionMin, states } = upgrader;
+  const local = { ...upgrader, convert: upgrader.convertLocally };
+  const isLost = (proof: UpgradeProof): boolean => !holds(upgrader, proof) && !holds(local, proof);
   // A release that supports the previous version may also correct the step.
-  const lost = neededProofs(proofs, states).findLast((proof) => proof[0] <= versionMin && !holds(upgrader, proof));
+  const lost = neededProofs(proofs, states).findLast((proof) => proof[0] <= versionMin && isLost(proof));
   if (lost === undefined) return;
   const [step] = lost;
   const keys = countKeysBelow(states, step);

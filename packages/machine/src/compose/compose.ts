@@ -122,8 +122,8 @@ class ComposedMachine implements Composite {
   readonly limits: Readonly<Record<string, number>>;
   readonly reviewer: BatchReviewer | null;
   readonly #definitions: readonly MachineDefinition<Shape>[];
-  /** Whether the application has any. Those of Quorate read no clock. */
-  readonly #hasReducers: boolean;
+  /** Whether the application has machines. Those of Quorate read no clock. */
+  readonly #hasUsersCode: boolean;
   readonly #settings: ComposeSettings;
   readonly #table: SessionTable;
   readonly #activeMachines: ActiveMachines;
@@ -140,7 +140,7 @@ class ComposedMachine implements Composite {
     position: LogPosition,
   ) {
     this.#definitions = definitions;
-    this.#hasReducers = definitions.some((each) => "reducer" in each && !each.name.startsWith("quorate."));
+    this.#hasUsersCode = definitions.some(({ name }) => belongsToApplication(name));
     this.#settings = settings;
     this.#step = new Step(this, machines, settings);
     const reviewed = definitions.filter(({ name }) => belongsToApplication(name));
@@ -180,7 +180,7 @@ class ComposedMachine implements Composite {
 
   get needsDates(): boolean {
     if (!this.#activeMachines.entryTime.needsStamps) return false;
-    return this.#hasReducers && rulesOf(this.versions.get(SESSION_MACHINE) ?? 0).guardsReducers;
+    return this.#hasUsersCode && rulesOf(this.versions.get(SESSION_MACHINE) ?? 0).guardsReducers;
   }
 
   get timeline(): number {
@@ -213,7 +213,7 @@ class ComposedMachine implements Composite {
     try {
       for (const activation of remaining) activate(this.#step, activation);
       if (this.#activeMachines.hasLostAll) notifyOfLoss(this.#step, 0, true);
-      if (this.#hasReducers) shareReplacements(() => applyBatch(this.#step, commands, reply));
+      if (this.#hasUsersCode) shareReplacements(() => applyBatch(this.#step, commands, reply));
       else applyBatch(this.#step, commands, reply);
     } catch (thrown) {
       this.#step.calls.requireRows();

@@ -101,6 +101,11 @@ const LOG_RULES = {
   reviewsCommands: { since: 12 },
   /** The clocks within a step show the date of the log, and not that of the leader (rule 45). */
   hasOneDate: { since: 12 },
+  /**
+   * The machines of the application get the zone UTC and the locale en-US. All clocks and random sources of `SOURCES` are
+   * guarded, also in hand-written machines.
+   */
+  fixesSurroundings: { since: 12 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

@@ -7,6 +7,7 @@ import {
   Knob,
   mistakeOfReducer,
   requireSynchronous,
+  runUniformly,
   VALUE_WEIGHT,
 } from "@quorate/base";
 import type { Effect, LogServices } from "../contract/extensions.ts";
@@ -264,7 +265,8 @@ export class TimedReducer<State, Command, Result, Query, Answer> extends TimedSt
   query(state: State, query: Query, key: string, version: number): Answer {
     if (this.#definition.query === undefined) return state as unknown as Answer;
     const loan = this.rules.lend(state, "small");
-    const answer = this.#functions.query!(loan.state, query, this.#room.begin(key, false, version));
+    const ask = (): Answer => this.#functions.query!(loan.state, query, this.#room.begin(key, false, version));
+    const answer = this.log.entryTime?.isUniform === true ? runUniformly(ask) : ask();
     try {
       return loan.check("query", answer);
     } catch (error) {

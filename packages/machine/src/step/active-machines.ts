@@ -1,4 +1,4 @@
-import { refuseAsync } from "@quorate/base";
+import { prepareForMachines, refuseAsync } from "@quorate/base";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { SupportedMachine } from "../contract/composite.ts";
 import {
@@ -35,6 +35,7 @@ import type { FirstCalls } from "../contract/idempotent-call.ts";
 import { FirstCallTable } from "../session/first-calls.ts";
 import { belongsToApplication, type MachineAccount, StopTable } from "../stops/stop-table.ts";
 import { EntryClock } from "./entry-clock.ts";
+import { beginRestore, guardMachine } from "./hand-written.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const MACHINE_METHODS = [
@@ -141,6 +142,7 @@ export class ActiveMachines implements MachineContext, LogServices {
     this.resultBytesMax = table.limits.resultBytesMax;
     this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
     this.supported = [SESSION_SUPPORT, ...definitions.map(supportedBy)];
+    if (definitions.some(({ name }) => belongsToApplication(name))) prepareForMachines();
   }
 
   #setVersion(name: string, version: number): void {
@@ -148,6 +150,7 @@ export class ActiveMachines implements MachineContext, LogServices {
     if (name === SESSION_MACHINE) {
       this.logVersion = version;
       this.rules = rulesOf(version);
+      this.entryTime.isUniform = this.rules.fixesSurroundings;
       for (const { machine } of this.all) machine.onNewLogRules?.();
     }
     this.#openAccounts();
@@ -217,7 +220,7 @@ export class ActiveMachines implements MachineContext, LogServices {
       this.#setRowsApart();
       return null;
     }
-    const restore = definition.restore(this, version);
+    const restore = beginRestore(definition, this, () => definition.restore(this, version));
     return {
       push: (chunk) => traceWork(this.tracer, name, "restore", () => restore.push(chunk)),
       end: () => {
@@ -267,7 +270,7 @@ export class ActiveMachines implements MachineContext, LogServices {
     const isSystem = definition.name.startsWith("quorate.") && machine.joinLog !== undefined;
     const active = {
       definition,
-      machine,
+      machine: guardMachine(definition, machine, this),
       isSystem,
       tracer: this.tracer,
       version,

@@ -1,4 +1,4 @@
-import { encodeAnswer, QuorateError } from "@quorate/base";
+import { encodeAnswer, QuorateError, runUniformly } from "@quorate/base";
 import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
 import { keyOf } from "./command-decoding.ts";
 import type { MachineFault, OnMachineFault } from "./compose-options.ts";
@@ -21,7 +21,8 @@ export function answerQuery(
   const { name, codecs, positions, sharding } = definition;
   if (machine.query === undefined) throw notUnderstood(name, "it answers no queries");
   calls.beginQuery(name, "");
-  const decoded = decodeRequest(name, () => codecs.query.decode(query));
+  const decode = (): unknown => codecs.query.decode(query);
+  const decoded = decodeRequest(name, active.account === null ? decode : () => runUniformly(decode));
   calls.beginQuery(name, keyOf(active, decoded));
   const { ranges } = machines;
   if (ranges !== null && sharding !== undefined && (positions === undefined || !ranges.isPlain)) {

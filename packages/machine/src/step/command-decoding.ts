@@ -13,6 +13,7 @@ import { isReplicaFailure } from "../contract/replica-failure.ts";
 import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
 import { UNDECODED } from "./review-outcome.ts";
 import { sessionCommands } from "../session/command.ts";
+import { belongsToApplication } from "../stops/stop-table.ts";
 
 /** A decoded command, and the position of its key; null if it has none. */
 export interface DecodedCommand {
@@ -55,12 +56,12 @@ export function decodeCommand(
 }
 
 export function runCodec(
-  { codecs, reducer }: ExtendedDefinition,
+  { name, codecs, reducer }: ExtendedDefinition,
   command: Uint8Array,
   guardsReducers: boolean,
   time: EntryTime,
 ): unknown {
-  const isGuarded = reducer !== undefined && guardsReducers;
+  const isGuarded = reducer === undefined ? time.isUniform === true && belongsToApplication(name) : guardsReducers;
   return isGuarded ? decodeGuarded(codecs.command, command, time) : codecs.command.decode(command);
 }
 

@@ -5,6 +5,7 @@ import type { LogRules } from "../contract/log-rules.ts";
 /** What the clocks show within a step (rule 45). */
 export class EntryClock implements EntryTime {
   logTimeMs = 0;
+  isUniform = false;
   readonly #log: { readonly date: LogDate | null; readonly rules: LogRules };
   #stampedMs = 0;
 

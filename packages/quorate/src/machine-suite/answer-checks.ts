@@ -12,7 +12,7 @@ export function checkQueries<S extends Shape>(
 ): void {
   const { codecs } = definition;
   const ask = (asked: TestedMachine<S>, bytes: Uint8Array): Observed =>
-    resultOrThrew(() => observe(codecs.answer, asked.machine.query!(codecs.query.decode(bytes), asked.at(0))));
+    resultOrThrew(() => observe(codecs.answer, asked.machine.query!(asked.decodeQuery(bytes), asked.at(0))));
   for (const step of script) {
     subject.step(step);
     const bytes = codecs.query.encode(createQuery(random));

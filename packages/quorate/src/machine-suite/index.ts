@@ -4,6 +4,8 @@ import type { MachineDefinition, Shape } from "@quorate/machine";
 import { checkQueries, checkWatches } from "./answer-checks.ts";
 import { LateDifference } from "./compare-machines.ts";
 import { checkEffects } from "./effect-checks.ts";
+import { compareWithCopy, type CopyInput, type CopyOutput, runCopy } from "./fresh-copy.ts";
+import { SuiteCall } from "./fresh-process.ts";
 import { StepHistory } from "./history.ts";
 import {
   checkEarlyRelease,
@@ -22,7 +24,7 @@ import {
   checkThrow,
   checkUndo,
 } from "./step-checks.ts";
-import { TestedMachine } from "./subject.ts";
+import { chunksOf, COMPARED_CHUNK_BYTES, TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 import { checkPreviousVersion, checkUpgrade } from "./upgrade-checks.ts";
 
@@ -106,7 +108,8 @@ export function machineSuite<State, Command, Result, Query, Answer>(
 /**
  * Returns the acceptance checks that every state machine must pass.
  *
- * - The same steps always give the same results and the same image.
+ * - The same steps always give the same results and the same image, also in a fresh process. For this, the calling file
+ *   runs once more, up to this call.
  * - Later steps do not change an image, and a restored machine behaves like the original.
  * - A command that makes the machine throw changes nothing.
  * - Time, sessions, queries and watches work as `StateMachine` says.
@@ -136,6 +139,21 @@ export function machineSuite(
     ? { definitions: argument.listOf(MACHINE), options: argument.fields({}) }
     : { definition: MACHINE, options: OPTIONS };
   argument.checkArguments("machineSuite", signature, arguments);
+  return listChecks(tested, given, (definition) => {
+    const work = (inputs: readonly CopyInput[]): CopyOutput[] => inputs.map((input) => runCopy(definition, input));
+    return new SuiteCall(definition.name, machineSuite, work);
+  });
+}
+
+type FreshProcess = Pick<SuiteCall<readonly CopyInput[], readonly CopyOutput[]>, "compare">;
+
+/** Returns the checks of `machineSuite`. Without `prepareProcess`, they stay within this process. */
+export function listChecks(
+  tested: MachineDefinition<Shape> | readonly MachineDefinition<Shape>[],
+  given: object,
+  prepareProcess?: (definition: MachineDefinition<Shape>) => FreshProcess,
+): readonly MachineCheck[] {
+  const checksOf = (member: Member): MachineCheck[] => createChecks(member, prepareProcess?.(member[0]));
   if ("codecs" in tested) return checksOf([tested, withKeys(tested, given as MachineSuiteOptions<Shape>)]);
   const byName = new Map(Object.entries(given as Record<string, MachineSuiteOptions<Shape>>));
   const names = tested.map(({ name }) => name);
@@ -151,11 +169,37 @@ export function machineSuite(
 
 type Member = readonly [MachineDefinition<Shape>, MachineSuiteOptions<Shape>];
 
-function checksOf(member: Member): MachineCheck[] {
+function createChecks(member: Member, fresh: FreshProcess | undefined): MachineCheck[] {
   const [definition, options] = member;
-  return propertiesOf(options).map(([name, check]) =>
-    createCheck(definition.name, name, [member], ([trial]) => check(trial!)),
+  return propertiesOf(definition, options).map(([name, check]) =>
+    check === checkDeterminism && fresh !== undefined
+      ? createCheckWithCopy(name, member, fresh)
+      : createCheck(definition.name, name, [member], ([trial]) => check(trial!)),
   );
+}
+
+/** Compares two copies in this process, and then the same runs with those of a fresh process. */
+function createCheckWithCopy(name: string, member: Member, fresh: FreshProcess): MachineCheck {
+  const [definition] = member;
+  const inputs: CopyInput[] = [];
+  const within = createCheck(definition.name, name, [member], ([trial], run) => {
+    const { subject, script } = trial!;
+    inputs[run] = { initialImage: chunksOf(subject.machine.image(), COMPARED_CHUNK_BYTES), script };
+    checkDeterminism(trial!);
+  });
+  const compare = (outputs: readonly CopyOutput[]): void => {
+    const where = `${name} in a fresh process, later and in another time zone`;
+    createCheck(definition.name, where, [member], ([trial], run) =>
+      compareWithCopy(definition, trial!.subject, inputs[run]!.script, outputs[run]!),
+    ).run();
+  };
+  return {
+    name: within.name,
+    run() {
+      within.run();
+      fresh.compare(inputs, compare);
+    },
+  };
 }
 
 /** The first member decides the seed, and the numbers of runs and steps. */
@@ -163,7 +207,7 @@ function createCheck(
   owner: string,
   name: string,
   members: readonly Member[],
-  check: (trials: readonly Trial<Shape>[]) => void,
+  check: (trials: readonly Trial<Shape>[], run: number) => void,
 ): MachineCheck {
   const { seed = 1, runs = 12, steps = 60 } = members[0]![1];
   const findFailure = (index: number, isStepwise: boolean): Error | null => {
@@ -181,6 +225,7 @@ function createCheck(
           random,
           isStepwise,
         })),
+        index,
       );
       return null;
     } catch (cause) {
@@ -208,10 +253,14 @@ function createCheck(
 type Property<S extends Shape> = readonly [name: string, check: (trial: Trial<S>) => void];
 
 /** Returns the properties that can be checked with these options. */
-function propertiesOf<S extends Shape>(options: MachineSuiteOptions<S>): readonly Property<S>[] {
+function propertiesOf<S extends Shape>(
+  definition: MachineDefinition<S>,
+  options: MachineSuiteOptions<S>,
+): readonly Property<S>[] {
   const { previous, query, watch } = options;
+  const decoding = "reducer" in definition ? "is the same each time" : "encodes to the same bytes";
   const properties: Property<S>[] = [
-    ["a decoded command encodes to the same bytes, and does not share memory with its source", checkDecoding],
+    [`a decoded command ${decoding}, and does not share memory with its source`, checkDecoding],
     ["the same steps give the same results and the same image", checkDeterminism],
     ["an image has chunks of at most the requested size, and every size restores the same state", checkImageChunks],
     ["a restored machine behaves like the original", checkRestoredMachine],

@@ -1,4 +1,6 @@
 /** Checks of the steps of a state machine: commands, time, and ends of sessions. */
+import { isDeepStrictEqual } from "node:util";
+import { showData } from "@quorate/base";
 import type { Shape } from "@quorate/machine";
 import { compareMachines } from "./compare-machines.ts";
 import { assertSameImage } from "./observed-image.ts";
@@ -6,13 +8,20 @@ import { assertSame, observe, observeBytes, THREW } from "./observed.ts";
 import { TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 
-export function checkDecoding<S extends Shape>({ definition, script }: Trial<S>): void {
+export function checkDecoding<S extends Shape>({ definition, subject, script }: Trial<S>): void {
   const codec = definition.codecs.command;
   for (const { command } of script) {
     const source = command.slice();
-    const decoded = codec.decode(source);
+    const decoded = subject.decode(source);
     source.fill(0xff);
-    assertSame(observe(codec, decoded), observeBytes(codec, command), "the command encoded again");
+    if ("reducer" in definition) {
+      // A schema may add defaults, or convert its input to something that has no encoding.
+      const again = subject.decode(command.slice());
+      if (!isDeepStrictEqual(again, decoded))
+        throw new Error(`the command is decoded to ${showData(decoded)}, and then to ${showData(again)}`);
+    } else {
+      assertSame(observe(codec, decoded), observeBytes(codec, command), "the command encoded again");
+    }
   }
 }
 

@@ -1,9 +1,18 @@
-import { type Codec, type EntryTime, isMistakeOfReducer, showData } from "@quorate/base";
+import {
+  type Codec,
+  type EntryTime,
+  isMistakeOfReducer,
+  prepareForMachines,
+  runUniformly,
+  showData,
+} from "@quorate/base";
 import {
   type At,
+  beginRestore,
   decodeGuarded,
   type Effect,
   type EffectOutbox,
+  guardMachine,
   type Image,
   type LogDate,
   type MachineContext,
@@ -89,16 +98,20 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     this.#history = history;
     this.#definition = definition;
     this.version = definition.version;
-    this.machine = definition.create(this);
+    prepareForMachines();
+    this.machine = guardMachine(definition, definition.create(this), this);
   }
 
   get entryTime(): EntryTime {
-    return { dateMs: this.date.nowMs!, logTimeMs: this.logTimeMs };
+    return { dateMs: this.date.nowMs!, logTimeMs: this.logTimeMs, isUniform: true };
   }
 
-  #decode(command: Uint8Array): S["command"] {
-    const codec = this.#definition.codecs.command;
-    return "reducer" in this.#definition ? decodeGuarded(codec, command, this.entryTime) : codec.decode(command);
+  decode(command: Uint8Array): S["command"] {
+    return decodeGuarded(this.#definition.codecs.command, command, this.entryTime);
+  }
+
+  decodeQuery(query: Uint8Array): S["query"] {
+    return runUniformly(() => this.#definition.codecs.query.decode(query));
   }
 
   holdsLock(): boolean {
@@ -141,7 +154,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
   /** Applies an effect, and throws what the machine throws. */
   deliver(bytes: Uint8Array): void {
     const { codecs } = this.#definition;
-    const command = this.#decode(bytes.slice());
+    const command = this.decode(bytes.slice());
     this.#advanceFor(command);
     this.revision++;
     this.note(() => `effect ${this.#showCommand(bytes)}`);
@@ -150,7 +163,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
 
   passTime({ delayMs, kind, command }: ScriptStep): void {
     this.wait(delayMs);
-    if (kind === "command") this.#advanceFor(this.#decode(command.slice()));
+    if (kind === "command") this.#advanceFor(this.decode(command.slice()));
   }
 
   wait(delayMs: number): void {
@@ -191,7 +204,7 @@ export class TestedMachine<S extends Shape> implements MachineContext {
       () => `session ${session} sends ${this.#showCommand(command)}${result === null ? "" : ` → ${show(result)}`}`,
     );
     result = resultOrThrew(() => {
-      const decoded = this.#decode(source);
+      const decoded = this.decode(source);
       // Overwrite the encoded command, so that a machine that still uses these bytes fails the
       // test.
       source.fill(0xff);
@@ -235,9 +248,9 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     const subject = new TestedMachine(definition);
     subject.version = this.version;
     for (const session of this.liveSessions) subject.liveSessions.add(session);
-    const restore = definition.restore(subject, this.version);
+    const restore = beginRestore(definition, subject, () => definition.restore(subject, this.version));
     for (const chunk of chunks) restore.push(chunk.slice());
-    subject.machine = restore.end();
+    subject.machine = guardMachine(definition, restore.end(), subject);
     subject.revision = this.revision;
     subject.logTimeMs = this.logTimeMs;
     return subject;

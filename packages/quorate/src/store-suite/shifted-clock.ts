@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Changes every field of a date, from the year to the millisecond. */
-const SHIFT_MS = (((402 * 24 + 5) * 60 + 7) * 60 + 11) * 1000 + 13;
+export const SHIFT_MS: number = (((402 * 24 + 5) * 60 + 7) * 60 + 11) * 1000 + 13;
 
 const isShifted = new AsyncLocalStorage<true>();
 let users = 0;

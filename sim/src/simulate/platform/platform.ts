@@ -10,7 +10,7 @@
  * The simulator has process-wide settings, so the runs of concurrent simulations take turns.
  */
 import { syncBuiltinESMExports } from "node:module";
-import { QuorateError, replaceClockOfIntl } from "@quorate/base";
+import { QuorateError, replaceClockOfIntl, wrapIntl } from "@quorate/base";
 import { registerSimulator, type Simulation } from "@quorate/server/portable";
 import { keepTraps, type PlatformFunction, setTraps } from "../../world/traps.ts";
 import { RunFiles } from "../files/run-files.ts";
@@ -42,7 +42,7 @@ import { seededSources } from "./seeded-sources.ts";
 import { isHandled, strayErrorPatch } from "./stray-errors.ts";
 import { folderPatches } from "./variables.ts";
 import { virtualClocks } from "./virtual-clocks.ts";
-import { divertTimeOrigin, mark, monitorPatches, timelinePatches } from "./virtual-performance.ts";
+import { divertTimeOrigin, monitorPatches, timelinePatches } from "./virtual-performance.ts";
 import { virtualTimers } from "./virtual-timers.ts";
 import { guardThreads } from "./threads.ts";
 import { guardStoredLookups, promisedLookupPatch } from "./sockets/dns.ts";
@@ -65,6 +65,7 @@ let hasLastingGuards = false;
 export function preparePlatform(): void {
   keepTraps(findLeftoverStandIn);
   applyPatches([promisedLookupPatch, tlsConnectPatch, ...folderPatches, ...monitorPatches]);
+  wrapIntl();
   replaceClockOfIntl(() => findContext() && Date.now());
   listFilePatches();
   syncBuiltinESMExports();
@@ -165,7 +166,6 @@ export function enterPlatform(platform: Omit<VirtualPlatform, "loop">): <T>(run:
   const standIns = {
     ...virtualTimers(loop),
     ...virtualClocks(clock),
-    "performance.mark": mark,
     ...seededSources(random),
     ...identityStandIns(platform.identity),
   };

@@ -1,6 +1,6 @@
 /** The random sources of a simulated process. */
 import { seededCrypto } from "../../world/seeded-crypto.ts";
-import { NAMES_OF_RANDOM_BYTES, type PlatformFunction } from "../../world/traps.ts";
+import type { PlatformFunction } from "../../world/traps.ts";
 import { isPoolOfMasks } from "./sockets/masks.ts";
 
 type Fillable = ArrayBufferLike | (ArrayBufferView & { readonly BYTES_PER_ELEMENT?: number });
@@ -16,7 +16,9 @@ export function seededSources(random: () => number): Record<string, PlatformFunc
   };
   const randomBytes = orCallback((size: number) => getRandomValues(Buffer.alloc(size)));
   return {
-    ...Object.fromEntries(NAMES_OF_RANDOM_BYTES.map((name) => [`crypto.${name}`, randomBytes])),
+    ...Object.fromEntries(
+      ["randomBytes", "pseudoRandomBytes", "prng", "rng"].map((name) => [`crypto.${name}`, randomBytes]),
+    ),
     "Math.random": random,
     "crypto.getRandomValues": getRandomValues,
     "crypto.randomUUID": randomUUID,

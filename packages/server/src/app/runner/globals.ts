@@ -1,7 +1,7 @@
 /** A method may run more than once, so it gets no I/O (deploy rule 22). This is against mistakes, and no sandbox. */
 import { format } from "node:util";
 import { ambient } from "@quorate/app";
-import { createTemporalClock, replaceClockOfIntl, TEMPORAL_CLOCKS } from "@quorate/base";
+import { findOwner, type Method, replaceClockOfIntl, SOURCES } from "@quorate/base";
 
 /** What the globals need from the runner. */
 export interface World {
@@ -37,14 +37,9 @@ export function replaceGlobals(world: World): void {
       world.noteChance();
       return draw(...input);
     };
-  const { structuredClone: clone, performance: realPerformance } = globalThis;
-  // Node loads its `crypto` at the first use.
-  const cryptoProperty = Object.getOwnPropertyDescriptor(globalThis, "crypto")!;
-  const realCrypto = (): typeof crypto =>
-    (cryptoProperty.get?.call(globalThis) ?? cryptoProperty.value) as typeof crypto;
+  const { structuredClone: clone } = globalThis;
   const plain = (value: unknown): unknown => (shared.snapshotOf === undefined ? value : shared.snapshotOf(value));
   const print = (...values: unknown[]): void => world.log(format(...values.map(plain)));
-  Math.random = chance("Math.random()", Math.random);
   for (const name of ["log", "info", "debug", "warn", "error", "trace"] as const) console[name] = print;
   console.dir = console.table = (value: unknown): void => print("%O", value);
   for (const name of ["freeze", "seal"] as const) {
@@ -55,19 +50,11 @@ export function replaceGlobals(world: World): void {
     }) as never;
   }
   const now = chance("the clock", () => world.dateMs());
-  // A stored bundle must go on loading, even if its `state` reads one of these.
-  const realNow = Date.now;
-  replaceDerivedClocks(() => (shared.guardsAllClocks === true ? now() : realNow()));
+  const sources = replaceSources(now, chance);
   const replacements = {
     ...Object.fromEntries(Object.entries(FORBIDDEN).map(([name, instead]) => [name, forbid(name, instead)])),
     Date: dateOf(now),
-    performance: { now: chance("the clock", () => realPerformance.now()) },
-    crypto: {
-      randomUUID: chance("random numbers", () => realCrypto().randomUUID()),
-      getRandomValues: chance("random numbers", (array: Uint8Array<ArrayBuffer>) =>
-        realCrypto().getRandomValues(array),
-      ),
-    },
+    ...sources,
     // No proxy can be cloned, and the parts of a state are drafts.
     structuredClone: (value: unknown) => clone(plain(value)),
     process: processOf(world),
@@ -82,10 +69,41 @@ function forbid(name: string, instead: string): () => never {
   };
 }
 
-function replaceDerivedClocks(now: () => number): void {
-  const { Temporal } = globalThis as { Temporal?: { Now: Record<string, unknown> } };
-  if (Temporal !== undefined) for (const name of TEMPORAL_CLOCKS) Temporal.Now[name] = createTemporalClock(name, now);
-  replaceClockOfIntl(now);
+/** Replaces the sources that rooms have. Returns `performance` and `crypto`, which have no other members. */
+function replaceSources(
+  now: () => number,
+  chance: (name: string, draw: Method) => Method,
+): Readonly<Record<string, object>> {
+  const [realNow, realPerformance, realRandom] = [Date.now, performance, Math.random];
+  // Node loads its `crypto` at the first use.
+  const cryptoProperty = Object.getOwnPropertyDescriptor(globalThis, "crypto")!;
+  const realCrypto = (): Record<string, Method> =>
+    (cryptoProperty.get?.call(globalThis) ?? cryptoProperty.value) as Record<string, Method>;
+  // A stored bundle must go on loading, even if its `state` reads Temporal or Intl.
+  const derivedNow = (): number => (ambient().guardsAllClocks === true ? now() : realNow());
+  replaceClockOfIntl(derivedNow);
+  const readElapsedMs = chance("the clock", () => realPerformance.now());
+  const created: Record<string, object> = { performance: {}, crypto: {} };
+  for (const source of SOURCES.filter(({ isInRooms }) => isInRooms)) {
+    const { owner, key, show, isGetter } = source;
+    const time = {
+      get dateMs(): number {
+        return owner === "Date" ? now() : derivedNow();
+      },
+      get logTimeMs(): number {
+        return readElapsedMs() as number;
+      },
+    };
+    let value: Method;
+    if (show !== undefined) value = (...values) => show(time, values as never[]);
+    else if (owner === "Math") value = chance("Math.random()", realRandom);
+    else value = chance("random numbers", (...values) => realCrypto()[key]!(...values));
+    const target = created[owner] ?? findOwner(source);
+    if (target === undefined) continue;
+    if (isGetter === true) Object.defineProperty(target, key, { get: value });
+    else Reflect.set(target, key, value);
+  }
+  return created;
 }
 
 function dateOf(now: () => number): DateConstructor {
@@ -94,7 +112,6 @@ function dateOf(now: () => number): DateConstructor {
     construct: (Real, input, kind) =>
       Reflect.construct(Real, input.length === 0 ? [now()] : input, kind === date ? Real : kind) as Date,
   });
-  Date.now = now;
   Date.prototype.constructor = date;
   return date;
 }
