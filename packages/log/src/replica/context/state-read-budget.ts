@@ -1,4 +1,4 @@
-/** A state of up to this size is always read. That takes less time than the sync of the write that has changed it. */
+/** A state of up to this size is always read. That takes up to a millisecond, and happens at most once for each batch. */
 const FREE_BYTES = 32 << 10;
 /** Larger states share a credit, which bounds one pause to some milliseconds, and all of them to some 1 % of a core. */
 const CREDIT_BYTES_MAX = 1 << 20;
