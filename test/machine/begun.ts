@@ -1,4 +1,4 @@
-import { type Composite, encodeBatch } from "@quorate/machine";
+import { type Composite, encodeBatch, type Restore } from "@quorate/machine";
 
 /**
  * Activates the newest version of every machine, as the first entry of a new log does. Returns the
@@ -12,11 +12,14 @@ export function begun(composite: Composite): Composite {
 
 /** Makes a new composite announce no later version of the log, as an earlier release would. Returns the same composite. */
 export function withLogVersion(composite: Composite, versionMax: number): Composite {
-  const { restore, restoreOver } = composite;
-  const pin = (each) => ({ push: (chunk) => each.push(chunk), end: () => withLogVersion(each.end(), versionMax) });
-  composite.machines[0] = { name: "session", versionMin: 1, versionMax };
-  return Object.assign(composite, {
-    restore: () => pin(restore.call(composite)),
-    restoreOver: (files) => pin(restoreOver.call(composite, files)),
+  const restore = composite.restore.bind(composite);
+  const restoreOver = composite.restoreOver!.bind(composite);
+  const pin = (inner: Restore<Composite>): Restore<Composite> => ({
+    push: (chunk) => inner.push(chunk),
+    end: () => withLogVersion(inner.end(), versionMax),
   });
+  Object.assign(composite.machines, [{ name: "session", versionMin: 1, versionMax }]);
+  composite.restore = () => pin(restore());
+  composite.restoreOver = (files) => pin(restoreOver(files));
+  return composite;
 }

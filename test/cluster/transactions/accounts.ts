@@ -32,7 +32,12 @@ export const blobs = keyed(
 
 /** A room that exists only while it has the token. */
 export const holders = keyed(
-  fromReducer({ name: "holders", version: 1, initial: false, apply: (_had, has: boolean) => [has || DELETE_STATE, null] }),
+  fromReducer({
+    name: "holders",
+    version: 1,
+    initial: false,
+    apply: (_had, has: boolean) => [has || DELETE_STATE, null],
+  }),
 );
 
 export const MACHINES = [accounts, blobs, holders];

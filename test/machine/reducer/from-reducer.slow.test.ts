@@ -13,7 +13,7 @@ const counter = fromReducer<number, number, number>({
 });
 
 for (const { name, run } of machineSuite(notes, {
-  command: (random) => (random() < 0.1 ? "boom" : `note ${Math.floor(random() * 5)}`),
+  command: (random: () => number) => (random() < 0.1 ? "boom" : `note ${Math.floor(random() * 5)}`),
   query: () => null,
   watch: () => null,
 })) {
@@ -23,7 +23,7 @@ for (const { name, run } of machineSuite(notes, {
 }
 
 for (const { name, run } of machineSuite(counter, {
-  command: (random) => Math.floor(random() * 9) - 4,
+  command: (random: () => number) => Math.floor(random() * 9) - 4,
   query: () => null,
   watch: () => null,
 })) {

@@ -113,20 +113,7 @@ test("a step reads any text as a date as a process in UTC does", () => {
     "Sun, March 28, 2027",
   ];
   const times = ["", "02:30", "2:30:15", "02:30:15.123", "2:30 PM", "24:00"];
-  const zones = [
-    "",
-    "Z",
-    "UTC",
-    "GMT+0100",
-    "+01:00",
-    "-0500",
-    "-5",
-    "est",
-    "(CET)",
-    "(a (GMT) b",
-    "GMT-2 (x)",
-    "CET",
-  ];
+  const zones = ["", "Z", "UTC", "GMT+0100", "+01:00", "-0500", "-5", "est", "(CET)", "(a (GMT) b", "GMT-2 (x)", "CET"];
   const endings = times.flatMap((time) => zones.flatMap((zone) => [time + zone, `${time} ${zone}`]));
   const texts = days.flatMap((day) =>
     endings.flatMap((ending) => [`${ending} ${day}`, ...[" ", "", "T", "t", ", "].map((gap) => day + gap + ending)]),

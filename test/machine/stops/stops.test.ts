@@ -49,10 +49,10 @@ function moodyOn(replica: number) {
 }
 
 for (const kind of ["a reducer", "rooms"]) {
-  test(`stop rules 1 and 2: whatever each replica decides for ${kind}, the revisions are equal, and the tally shows a difference`, () => {
+  test(`stop rules 1 and 2: whatever each replica decides for ${kind}, the revisions are equal, and the tally shows a difference`, async () => {
     const conduct = fc.constantFrom(...CONDUCTS);
     const batches = fc.array(fc.array(fc.tuple(conduct, conduct), { maxLength: 3 }), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(batches, (program) => {
         const [one, other] = [0, 1].map((replica) => {
           const log = new LogOfMachines(compose([kind === "rooms" ? keyed(moodyOn(replica)) : moodyOn(replica)]));
