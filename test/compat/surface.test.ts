@@ -33,7 +33,7 @@ test("the package exports every type that appears in what it exports", () => {
   // How hosts and the built-in machines keep rows on disk is no promise yet.
   const rows = /^(?:LogRows|RowFiles|RowMachine|RowSums),/u;
   // Neither is how replicas review commands and stop machines. A transport only passes these messages on.
-  const reviews = /^(?:Reviewer|ReviewMessage|MachineStop|MachineStops),/u;
+  const reviews = /^(?:Reviewer|ReviewMessage|MachineStop|MachineStops|Standing),/u;
   assert.deepEqual(
     missingTypes(entries).filter((line) => !inferring.test(line) && !rows.test(line) && !reviews.test(line)),
     [],

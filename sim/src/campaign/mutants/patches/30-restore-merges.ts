@@ -15,9 +15,9 @@ export const restoreMerges: readonly Mutant[] = [
       },
       {
         file: "packages/machine/src/step/active-machines.ts",
-        anchor: "const restore = definition.restore(this, version);",
+        anchor: "const restore = beginRestore(definition, this, () => definition.restore(this, version));",
         replacement: `const { live } = this as { live?: ActiveMachines };
-      const restore: ReturnType<typeof definition.restore> = Reflect.apply(definition.restore, definition, [this, version, live?.find(name)?.machine]);`,
+      const restore: ReturnType<typeof definition.restore> = beginRestore(definition, this, () => Reflect.apply(definition.restore, definition, [this, version, live?.find(name)?.machine]));`,
       },
       {
         file: "packages/kv/src/store-machine.ts",
