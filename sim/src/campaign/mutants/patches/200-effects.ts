@@ -22,8 +22,8 @@ export const effectBugs: readonly Mutant[] = [
     "Q1",
     "A new leader takes commands before it has set the date.",
     `${DATES}/node-dates.ts`,
-    "!date.holdsCommands)",
-    "!date.leads || !date.holdsCommands)",
+    "return this.#commanded.has(machineNameOf(machine)) && date.holdsCommands;",
+    "return false;",
   ),
   {
     ...bug(

@@ -19,8 +19,8 @@ export const embeddedBugs: readonly Mutant[] = [
   ]),
   bug("412", "embedded", ["V17", "V19"], "A local state stays with the machine that a snapshot has replaced.", [
     APPLIED,
-    "return applier.composite;",
-    "return ((this as { first?: Composite }).first ??= applier.composite);",
+    "?? applier.composite;",
+    "?? ((this as { first?: Composite }).first ??= applier.composite);",
   ]),
   bug("413", "embedded", ["V18"], "A barrier does not ask the leader.", [
     LOCAL,

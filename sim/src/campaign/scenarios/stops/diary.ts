@@ -18,6 +18,8 @@ import {
 
 export const DIARY = "diary";
 const ALARM_MS = 40;
+/** An alarm that is due on all replicas alike takes longer than the next audit, so that it is often due during a stop. */
+export const PLAIN_ALARM_MS = 800;
 
 export const FORMS = ["reducer", "rooms", "hand-written"] as const;
 export type Form = (typeof FORMS)[number];
@@ -156,17 +158,19 @@ function write(diary: Diary, command: DiaryCommand, at: At, where: Surroundings,
   if (way === "refusal" && mark % 2 === 1) refuse("not on this node");
   if (way === "effect") room!.send(inbox.name, word.slice(-1), mark);
   const entryFor = (...ways: readonly Way[]): DiaryEntry => ({ word, revision, mark: ways.includes(way) ? mark : 0 });
+  const setsAlarm = way === "timer" && (diary.alarm === null || diary.alarm.source === "nothing");
   const next = {
     ...diary,
     entries: [...diary.entries, entryFor("answer", "state")],
-    alarm: diary.alarm ?? (way === "timer" ? { setMs: logTimeMs, source } : null),
+    alarm: setsAlarm ? { setMs: logTimeMs, source } : diary.alarm,
     sessions: session === 0 || diary.sessions.includes(session) ? diary.sessions : [...diary.sessions, session],
   };
   return [next, entryFor("answer", "result")];
 }
 
 function findDueMs({ alarm }: Diary, where: Surroundings): number {
-  return alarm === null ? Infinity : alarm.setMs + ALARM_MS * (1 + 3 * read(alarm.source, where));
+  if (alarm === null) return Infinity;
+  return alarm.setMs + (alarm.source === "nothing" ? PLAIN_ALARM_MS : ALARM_MS * (1 + 3 * read(alarm.source, where)));
 }
 
 function ring(diary: Diary, { revision }: At, where: Surroundings): Diary {

@@ -1,7 +1,7 @@
 /**
  * A machine of the application reads its node's id, beside keys, locks and deterministic machines (docs/internals/protocol-stops.md).
  * 1. A story takes the cluster through one rare order of events.
- * 2. In each round, the diary differs in another way while faults strike, members change and an operator resumes it.
+ * 2. In each round, the diary differs in another way while faults strike, members change, rooms move and an operator resumes it.
  * 3. After each round, all replicas must become equal, and what callers were told must be in the state or within a stop.
  * 4. At last, the diary reads the id of every node. It must end up stopped, and everything else must serve.
  */
@@ -11,14 +11,15 @@ import { STEPS_BY_PROTOCOL } from "../../../world/facts/steps.ts";
 import { awaitRecovery } from "../../../world/recovery.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
 import { Load } from "../mix/load.ts";
+import { operate } from "../mix/movers.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { WORKLOADS } from "../workloads/index.ts";
-import type { NamedStep, Step, Workload } from "../workloads/workload.ts";
-import { type Form, FORMS, type Source, type Way, WAYS } from "./diary.ts";
+import { type NamedStep, roomTarget, type Step, type Workload } from "../workloads/workload.ts";
+import { DIARY, type Form, FORMS, PLAIN_ALARM_MS, type Source, type Way, WAYS } from "./diary.ts";
 import { CALL, Stage } from "./stage.ts";
 import { STOP_EVENTS } from "./stop-checker.ts";
 import { STORIES } from "./stories.ts";
-import { WRITER_EVENTS } from "./writers.ts";
+import { ROOMS, WRITER_EVENTS } from "./writers.ts";
 
 const NAME = "stops";
 const ROUNDS = 2;
@@ -57,6 +58,7 @@ export const stops: Scenario = {
     await newcomer?.start();
     // The data loss guard does not foresee a change of members.
     if (newcomer === null) cluster.dataLossGuard.lossesMax = random.below(2);
+    const hasMoves = form === "rooms" && random.below(2) === 0;
     for (const [round, way] of ways.entries()) {
       const changeMembers = async (): Promise<void> => {
         if (newcomer === null) return;
@@ -66,7 +68,14 @@ export const stops: Scenario = {
           : stage.changeRole(random.pick(cluster.nodes), "nonVoters"));
         run.hit("members changed beside the diary");
       };
-      await Promise.all([runRound(stage, workloads, way, run.random(`round ${round}`)), changeMembers()]);
+      const moveRooms = async (): Promise<void> => {
+        const targets = ROOMS.map((room) => roomTarget(DIARY, room));
+        if (hasMoves)
+          await operate(run, cluster, { ghost: stage.ranges, targets, endMs: run.world.nowMs + ROUND_MS, round });
+      };
+      await Promise.all([runRound(stage, workloads, way, run.random(`round ${round}`)), changeMembers(), moveRooms()]);
+      await awaitRecovery(cluster);
+      await stage.checkService(reader);
       await recover(stage, reader);
     }
     await endStopped(stage, reader);
@@ -125,11 +134,12 @@ async function recover(stage: Stage, reader: VirtualClient): Promise<void> {
 async function endStopped(stage: Stage, reader: VirtualClient): Promise<void> {
   const { run, cluster, writers } = stage;
   const client = cluster.connect();
+  await writers.write(client, "timer", "nothing", CALL);
   await eventually(run.world, "D11", async () => {
     const code = await writers.write(client, "answer", "node id", CALL);
     return code === "MACHINE_STOPPED" ? "" : `the diary reads the id of each node, but its calls end with "${code}"`;
   });
-  await stage.awaitEquality();
+  await Promise.all([stage.awaitEquality(), run.world.sleep(PLAIN_ALARM_MS)]);
   // The diary must learn of this end when it resumes.
   await client.close();
   await stage.checkService(reader);

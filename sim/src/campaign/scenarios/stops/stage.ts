@@ -8,6 +8,7 @@ import { readLiveImage } from "../../../world/state/live-image.ts";
 import type { VirtualCluster } from "../../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
+import { GroupGhost } from "../mix/group-ghost.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import { attempt, type Step, succeeds } from "../workloads/workload.ts";
 import { defineDiary, DIARY, type Form, inbox } from "./diary.ts";
@@ -43,6 +44,7 @@ export class Stage {
   readonly cluster: VirtualCluster;
   readonly checker: StopChecker;
   readonly writers: Writers;
+  readonly ranges: GroupGhost;
   /** The code that a node gets at its next start. See `Surroundings.edition`. */
   edition = 0;
   /** The bounds of the meter, and the sums that its increments have returned. */
@@ -68,6 +70,8 @@ export class Stage {
     });
     this.checker = new StopChecker(run, this.cluster);
     this.writers = new Writers(run, this.cluster, form, this.checker);
+    this.ranges = new GroupGhost(run);
+    this.cluster.observe(this.ranges);
   }
 
   get isStopped(): boolean {
