@@ -42,8 +42,6 @@ export class StopChecker extends IgnoringObserver {
   areAllReachable = false;
   /** When a replica has last been so far behind that a snapshot replaced its state, before any audit could judge that. */
   overtakenMs: number = -1;
-  /** Called when a dispute opens. */
-  onDispute: (keeper: number) => void = () => undefined;
   readonly #run: ScenarioRun;
   readonly #cluster: VirtualCluster;
   /** By node: the revision of the last step of the diary since the node has applied an entry. */
@@ -144,7 +142,6 @@ export class StopChecker extends IgnoringObserver {
     else if (keeper === NO_KEEPER) run.hit("dispute without a keeper");
     else if (group.keeper !== null) run.hit("keeper replaced");
     else if (keeper !== nodeOf(origin)) run.hit("keeper is not the leader");
-    if (keeper !== null && group.keeper === null) this.onDispute(keeper);
     Object.assign(group, { round, keeper, voterCountMin: Infinity });
     group.holders.clear();
   }

@@ -1,4 +1,5 @@
 /** Orders of events that random faults seldom give. Each begins with equal replicas and a diary that runs, and no fault strikes. */
+import type { PeerMessage } from "@quorate/log";
 import { NO_KEEPER } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { eventually, PATIENT } from "../../../world/facts/patience.ts";
@@ -18,7 +19,10 @@ const CLAIMS_MS = 2_000;
 const repairFollower: Story = async (stage, client) => {
   const { run, cluster, checker, writers } = stage;
   const { group, leader } = await writeAndSeal(stage, client);
-  const follower = run.random("follower").pick(listVoters(stage, group).filter((node) => node !== leader));
+  // A former leader may count as having answered until the next audit.
+  const { answerer } = checker.groups.get(group)!;
+  const followers = listVoters(stage, group).filter((node) => node !== leader && node.id !== answerer);
+  const follower = run.random("follower").pick(followers);
   const stopCount = checker.stops.length;
   await writers.write(client, "answer", follower.id, PATIENT);
   await stage.awaitEquality();
@@ -40,15 +44,21 @@ const objectAfterHandover: Story = async (stage, client) => {
   checker.areAllReachable = false;
 };
 
-/** Stop rule 7. */
+/** Stop rule 7: the keeper dies as soon as a replica has paused to fetch its state. */
 const loseKeeper: Story = async (stage, client) => {
   const { run, cluster, checker, writers } = stage;
   const { group } = await writeAndSeal(stage, client);
   let keeper: VirtualNode | undefined;
-  checker.onDispute = (id) => run.world.time.after(0, () => (keeper ??= cluster.node(id)).kill());
+  const isPausing = (message: PeerMessage): boolean =>
+    message.kind === "progress" &&
+    message.divergedAt > 0 &&
+    (checker.groups.get(group)!.keeper ?? NO_KEEPER) !== NO_KEEPER;
+  cluster.whenSends(group, isPausing, () => {
+    const node = cluster.node(checker.groups.get(group)!.keeper!);
+    run.world.time.after(0, () => (keeper = node).kill());
+  });
   await writers.write(client, "answer", "node id", PATIENT);
-  await eventually(run.world, "D11", () => (keeper === undefined ? "the diary is not stopped" : ""));
-  checker.onDispute = () => undefined;
+  await eventually(run.world, "D11", () => (keeper === undefined ? "no replica asks for the state of a keeper" : ""));
   await eventually(
     run.world,
     "D17",

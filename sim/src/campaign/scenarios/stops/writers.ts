@@ -185,7 +185,9 @@ export class Writers extends IgnoringObserver {
 }
 
 /** Returns the revision of a command of which the final state says something else than its caller was told; otherwise null. */
-function findRevisionInDoubt({ told, way }: Answer, entry: DiaryEntry | undefined): number | null {
+function findRevisionInDoubt({ told, way, source }: Answer, entry: DiaryEntry | undefined): number | null {
   if (typeof told === "string") return entry?.revision ?? null;
-  return entry?.revision === told.revision && (told.mark === entry.mark || way === "state") ? null : told.revision;
+  // Neither shows whether replicas have differed: a result without the mark, and one with a mark that all nodes may have read.
+  const comparesMarks = way === "answer" || (way === "result" && source !== "process");
+  return entry?.revision === told.revision && (told.mark === entry.mark || !comparesMarks) ? null : told.revision;
 }
