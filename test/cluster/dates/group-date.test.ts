@@ -13,7 +13,7 @@ function start(state: object = {}, aheadMs?: Record<number, number>) {
   const replica = fakeReplica({ versions: new Map([[DATE_MACHINE, 1]]), ...state });
   const log = { aheadMs: 0 };
   replica.on.date = ({ date: [earliestMs, , isAgreed] }) => (isAgreed ? [earliestMs, earliestMs + log.aheadMs] : null);
-  const context = { ...run.context, majority: new MajorityClock(run.context), nextNonce: () => 1 };
+  const context = { ...run.context, majority: new MajorityClock(run.context), awaitsResult: true, nextNonce: () => 1 };
   return { ...run, replica, log, date: new GroupDate(context, replica as never) };
 }
 

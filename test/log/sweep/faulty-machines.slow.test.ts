@@ -102,11 +102,8 @@ for (const seed of [DIVERGED_BEFORE_SKIPS, ...Array.from({ length: SEEDS }, (_, 
     run.isHealed = true;
     run.mend();
     cluster.time.run(10_000);
-    // If a node has copied the impure state, no majority may be left.
-    if (run.isImpure && cluster.leader() === 0) {
-      cluster.kill(2);
-      cluster.start(2, false, { replica: { isTrusted: true } });
-    }
+    // The impure node may have answered as the leader, which stops the machine.
+    if (run.isImpure) cluster.node(cluster.awaitLeader()).replica!.resumeMachine!("words", assert.ifError);
     cluster.time.run(15_000);
     const halts = cluster.replicas.map((replica) => replica.state().halt?.message ?? "");
     assert.deepEqual(

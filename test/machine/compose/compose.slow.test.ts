@@ -293,9 +293,9 @@ test("a machine that throws makes a fault, and one that does not understand refu
       ["MACHINE_FAULT", 2, "the machine failed at the command"],
       ["BAD_COMMAND", 0, "the machine does not understand the command"],
       ["BAD_COMMAND", 0, "the machine does not understand the command"],
-      ["MACHINE_FAULT", 3, "not a command of sessions"],
-      ["MACHINE_FAULT", 4, "not a command of sessions"],
       ["MACHINE_FAULT", 5, "not a command of sessions"],
+      ["MACHINE_FAULT", 6, "not a command of sessions"],
+      ["MACHINE_FAULT", 7, "not a command of sessions"],
     ],
   );
   assert.deepEqual(log.note(session, 1, "boom"), threw);
@@ -303,9 +303,9 @@ test("a machine that throws makes a fault, and one that does not understand refu
     faults.map(({ machine, during, revision, request }) => [machine, during, revision, request?.number]),
     [
       ["notes", "apply", 2, 1],
-      [SESSION_MACHINE, "apply", 3, 4],
-      [SESSION_MACHINE, "apply", 4, 5],
-      [SESSION_MACHINE, "apply", 5, 6],
+      [SESSION_MACHINE, "apply", 5, 4],
+      [SESSION_MACHINE, "apply", 6, 5],
+      [SESSION_MACHINE, "apply", 7, 6],
     ],
   );
   assert.ok(faults[0]!.error instanceof RangeError);
@@ -696,7 +696,13 @@ test("a machine that is audited often counts each change, also by transactions a
     [1, 0],
   );
   const frozen = (all: boolean) => group.composite.freezeMachines(all).map(({ name }) => name);
-  assert.deepEqual([frozen(false), frozen(true)], [["rooms"], ["quorate.ranges", "notes", "rooms", "session"]]);
+  assert.deepEqual(
+    [frozen(false), frozen(true)],
+    [
+      ["rooms", "@verdicts"],
+      ["quorate.ranges", "notes", "rooms", "@verdicts", "session"],
+    ],
+  );
 });
 
 test("the targets of a batch are its machines, with a key only for commands of rooms", () => {

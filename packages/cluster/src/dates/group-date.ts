@@ -26,6 +26,8 @@ export interface GroupDateContext extends NodeContext {
   readonly majority: MajorityClock;
   /** Returns a number that no other request without a session has. */
   readonly nextNonce: () => number;
+  /** Whether a machine declares dates. Otherwise, commands only need to follow the date into the log (rule 46). */
+  readonly awaitsResult: boolean;
 }
 
 /** What the leader knows after it has set the date. The times are offsets from its monotonic clock. */
@@ -52,6 +54,8 @@ export class GroupDate {
   #steppedMs = -Infinity;
   /** Those who wait for the running attempt; null if none runs. */
   #waiting: ((outcome: Outcome) => void)[] | null = null;
+  /** Whether the running attempt has submitted the date, and has let the commands follow it. */
+  #isSubmitted = false;
 
   constructor(context: GroupDateContext, replica: Replica) {
     this.#context = context;
@@ -71,6 +75,7 @@ export class GroupDate {
 
   /** Whether a command must wait for `beforeCommand`. */
   get holdsCommands(): boolean {
+    if (this.#isSubmitted) return false;
     if (this.#confirmation !== null && Math.abs(this.#wallOffsetMs - this.#confirmation.wallMs) < JUMP_MS) return false;
     this.#confirmation = null;
     const { leader, openBallot, versions, error } = this.#replica.state();
@@ -168,7 +173,7 @@ export class GroupDate {
     const waiting = (this.#waiting = [done]);
     const beganMs = this.#context.clock.nowMs();
     const attempt = async (): Promise<void> => {
-      const confirmation = await this.#attempt();
+      const confirmation = await this.#attempt(() => this.#release(waiting));
       if (this.#waiting !== waiting) return;
       this.#confirmation = confirmation;
       this.#steppedMs = beganMs;
@@ -179,15 +184,24 @@ export class GroupDate {
     );
   }
 
+  /** Saves the first commands of a new leader the round trip in which the date is chosen. */
+  #release(waiting: ((outcome: Outcome) => void)[]): void {
+    if (this.#context.awaitsResult || this.#waiting !== waiting) return;
+    this.#isSubmitted = true;
+    this.waitingSessions.clear();
+    for (const done of waiting.splice(0)) done("set");
+  }
+
   #finish(waiting: readonly ((outcome: Outcome) => void)[] | null, outcome: Outcome): void {
     if (waiting === null || this.#waiting !== waiting) return;
     this.#waiting = null;
+    this.#isSubmitted = false;
     this.waitingSessions.clear();
     for (const done of waiting) done(outcome);
   }
 
   /** Returns null if another node leads, and has set the date. */
-  async #attempt(): Promise<Confirmation | null> {
+  async #attempt(onSubmitted: () => void): Promise<Confirmation | null> {
     const { node, clock, ask } = this.#context;
     const { group, leader } = this.#replica.state();
     if (leader === 0) throw noLeader(group);
@@ -196,7 +210,9 @@ export class GroupDate {
     const logVersion = this.#logVersion;
     const bounds = await this.#measure();
     const dateOf = (offsetMs: number): number => Math.max(0, Math.floor(clock.nowMs() + offsetMs));
-    const { bytes } = await this.#submit([dateOf(bounds.earliestMs), dateOf(bounds.latestMs), settlesDate(bounds)]);
+    const reply = this.#submit([dateOf(bounds.earliestMs), dateOf(bounds.latestMs), settlesDate(bounds)]);
+    onSubmitted();
+    const { bytes } = await reply;
     const reading = dateMachine.codecs.result.decode(bytes);
     if (reading === null) return { runningMs: null, wallMs, logVersion };
     const [runningMs, dateMs] = reading;

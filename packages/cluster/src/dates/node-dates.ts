@@ -34,11 +34,12 @@ export class NodeDates implements NodePart {
   constructor(context: NodeContext) {
     let nonce = random48Bits(context.seed, "dates");
     this.#context = context;
-    this.#groupContext = { ...context, majority: new MajorityClock(context), nextNonce: () => ++nonce };
     this.#duty = context.duty("dates", { round: () => this.#tick(), wakeMs: TICK_MS, isPeriodic: true });
     const namesOf = (need: "dates" | "datedQueries"): string[] =>
       context.machines.filter((machine) => needsOf(machine)[need]).map(({ name }) => name);
     const dated = namesOf("dates");
+    const majority = new MajorityClock(context);
+    this.#groupContext = { ...context, majority, nextNonce: () => ++nonce, awaitsResult: dated.length > 0 };
     const carriers = [RANGES_MACHINE, EFFECTS_MACHINE, DATE_MACHINE];
     const own = context.machines.map(({ name }) => name).filter(belongsToApplication);
     this.#commanded = new Set([...dated, ...own, ...carriers]);

@@ -178,6 +178,7 @@ export class RangesStep {
     // The claim outlives the intent, in case another group aborts this attempt.
     this.#updateClaim(claimant, accesses, abort === null || mayPass(abort));
     if (abort !== null) throw new Aborted(abort);
+    this.#staging.tallyChanges();
     this.#addIntent(attempt, claimant, { accesses, changes, slice: null });
     return { kind: "reserved", results, ...(attempt.hasStandby === true ? { writes: this.#listWrites([]) } : {}) };
   }

@@ -118,6 +118,11 @@ export class Staging {
     return this.#sharedSpans?.has(span) === true;
   }
 
+  /** Must be called if `changes` go into an intent, where no audit of their machines sees them. */
+  tallyChanges(): void {
+    for (const { machine, bytes } of this.changes) this.#addOutput(this.#step.machines.get(machine), "staged", bytes);
+  }
+
   /** Reports the skipped call of the present part, and returns the abort that follows. */
   skip(call: MachineCall): LocalAbort {
     return this.#fault(call, skippedCall());
@@ -171,11 +176,7 @@ export class Staging {
     };
     try {
       if (this.#isAlone) this.prepared.push({ machine, commit: this.#prepare(active, run) });
-      else {
-        const bytes = active.shardable!.stage(this.#step.at(active), run);
-        this.changes.push({ machine, bytes });
-        this.#addOutput(active, "staged", bytes);
-      }
+      else this.changes.push({ machine, bytes: active.shardable!.stage(this.#step.at(active), run) });
       return null;
     } catch (error) {
       if (error instanceof SkippedPart || error instanceof CallFailure) throw error;
