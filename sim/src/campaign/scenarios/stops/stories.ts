@@ -3,15 +3,18 @@ import type { PeerMessage } from "@quorate/log";
 import { NO_KEEPER } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { eventually, PATIENT } from "../../../world/facts/patience.ts";
+import type { NodeOptions } from "../../../world/node-options.ts";
 import { awaitRecovery } from "../../../world/recovery.ts";
 import type { VirtualNode } from "../../../world/virtual-node.ts";
 import type { VirtualClient } from "../../../world/virtual-world.ts";
+import type { Source } from "./diary.ts";
 import type { Stage } from "./stage.ts";
 
 type Story = (stage: Stage, client: VirtualClient) => Promise<void>;
 
-/** More than the fewest `checkpointEntries` of a stage. */
-const WRITES_FOR_CHECKPOINT = 25;
+const WRITES_FOR_CHECKPOINT = 20;
+/** Under low limits, a checkpoint may follow every seal. */
+const TRIES_WITHOUT_CHECKPOINT = 4;
 /** Long enough for an election and an audit, and for the voters to tell the leader their claims. */
 const CLAIMS_MS = 2_000;
 
@@ -44,21 +47,22 @@ const objectAfterHandover: Story = async (stage, client) => {
   checker.areAllReachable = false;
 };
 
-/** Stop rule 7: the keeper dies as soon as a replica has paused to fetch its state. */
+/** Stop rule 7: the keeper dies as soon as all other voters have paused to fetch its state. */
 const loseKeeper: Story = async (stage, client) => {
   const { run, cluster, checker, writers } = stage;
   const { group } = await writeAndSeal(stage, client);
+  const voters = listVoters(stage, group);
   let keeper: VirtualNode | undefined;
-  const isPausing = (message: PeerMessage): boolean =>
-    message.kind === "progress" &&
-    message.divergedAt > 0 &&
-    (checker.groups.get(group)!.keeper ?? NO_KEEPER) !== NO_KEEPER;
-  cluster.whenSends(group, isPausing, () => {
-    const node = cluster.node(checker.groups.get(group)!.keeper!);
-    run.world.time.after(0, () => (keeper = node).kill());
-  });
+  const paused = new Set<VirtualNode>();
+  const isLastToPause = (message: PeerMessage, node: VirtualNode): boolean =>
+    message.kind === "progress" && message.divergedAt > 0 && paused.add(node).size === voters.length - 1;
+  cluster.whenSends(group, isLastToPause, () =>
+    run.world.time.after(0, () => (keeper = voters.find((node) => !paused.has(node))!).kill()),
+  );
   await writers.write(client, "answer", "node id", PATIENT);
-  await eventually(run.world, "D11", () => (keeper === undefined ? "no replica asks for the state of a keeper" : ""));
+  await eventually(run.world, "D11", () =>
+    keeper === undefined ? "a voter does not ask for the state of the keeper" : "",
+  );
   await eventually(
     run.world,
     "D17",
@@ -73,11 +77,17 @@ const loseKeeper: Story = async (stage, client) => {
 
 /** Stop rule 8: the nodes replay their logs with changed code, serve for a while, and get the old code back. */
 const changeCode: Story = async (stage, client) => {
-  const { run, checker, writers } = stage;
-  await writers.write(client, "answer", "edition", PATIENT);
-  const { group } = await writeAndSeal(stage, client);
+  const { run, checker } = stage;
+  // No checkpoint may cover the word, and the changed code must want one.
+  await restartAll(stage, 0, { checkpointEntries: 1_000 });
+  let group = MAIN_GROUP;
+  for (let left = TRIES_WITHOUT_CHECKPOINT; left > 0; left--) {
+    ({ group } = await writeAndSeal(stage, client, "edition"));
+    const { ranAt } = checker.groups.get(group)!;
+    if (listVoters(stage, group).every((node) => node.replicaOf(group)!.state().checkpointTo < ranAt)) break;
+  }
   const stopCount = checker.stops.length;
-  await restartAll(stage, 1);
+  await restartAll(stage, 1, { checkpointEntries: WRITES_FOR_CHECKPOINT });
   await run.world.sleep(CLAIMS_MS);
   // A replica whose checkpoint has the word replays nothing, and repairs the others.
   await eventually(run.world, "D11", () => {
@@ -108,11 +118,15 @@ export const STORIES: Readonly<Record<string, Story>> = {
   "code changed and taken back": changeCode,
 };
 
-/** Writes a deterministic word, and waits until the log has sealed it. Returns its group, and the leader of that. */
-async function writeAndSeal(stage: Stage, client: VirtualClient): Promise<{ group: number; leader: VirtualNode }> {
+/** Writes a word on which all replicas agree, and waits until the log has sealed it. Returns its group, and the leader of that. */
+async function writeAndSeal(
+  stage: Stage,
+  client: VirtualClient,
+  source: Source = "nothing",
+): Promise<{ group: number; leader: VirtualNode }> {
   const { run, cluster, checker, writers } = stage;
   const before = new Map(checker.groups.entries().map(([id, { ranAt }]) => [id, ranAt]));
-  await eventually(run.world, "D11", () => writers.write(client, "answer", "nothing", PATIENT));
+  await eventually(run.world, "D11", () => writers.write(client, "answer", source, PATIENT));
   const [group, log] = [...checker.groups].findLast(([id, { ranAt }]) => ranAt > (before.get(id) ?? 0))!;
   await eventually(run.world, "D11", () => (log.sealedTo >= log.ranAt ? "" : `group ${group} seals no audit`));
   return { group, leader: await cluster.leader(group) };
@@ -122,10 +136,16 @@ function listVoters({ cluster }: Stage, group: number): VirtualNode[] {
   return cluster.groups[group - MAIN_GROUP]!.operator.targetVoterIds().map((id) => cluster.node(id));
 }
 
-async function restartAll(stage: Stage, edition: number): Promise<void> {
+/** `limits` apply to this one start. */
+async function restartAll(stage: Stage, edition: number, limits: NodeOptions["limits"] = {}): Promise<void> {
   const { cluster } = stage;
   stage.edition = edition;
   for (const node of cluster.nodes) node.kill();
-  for (const node of cluster.nodes) node.supervisor.start();
+  let once: NodeOptions = { limits };
+  for (const node of cluster.nodes) {
+    node.configure(() => once);
+    node.supervisor.start();
+  }
+  once = {};
   await awaitRecovery(cluster);
 }
