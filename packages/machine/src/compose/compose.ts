@@ -276,6 +276,8 @@ class ComposedMachine implements Composite {
     if (active !== undefined && isIdempotentAddress(machine))
       return !isKnownCall(active, command, this.logTimeMs) && !this.freesSpace(request, machine, command);
     if (active === undefined || active.definition.ignoresFullMemory === true) return false;
+    // A stopped machine does not run on trial either, and it may resume before the command is applied.
+    if (active.account?.stop) return true;
     try {
       const decoded = decodeCommand(active, command, this.#activeMachines);
       if ("reason" in decoded) return false;
@@ -304,7 +306,7 @@ class ComposedMachine implements Composite {
 
   #ask(question: "freesSpace" | "coordinates", request: RequestId, machine: string, command: Uint8Array): boolean {
     const active = this.#activeMachines.find(machineNameOf(machine));
-    if (active?.machine[question] === undefined) return false;
+    if (active?.machine[question] === undefined || active.account?.stop) return false;
     try {
       const decoded = decodeCommand(active, plainCommandOf(machine, command), this.#activeMachines);
       const at = { ...this.#step.at(active, request.session), revision: this.revision + 1 };
