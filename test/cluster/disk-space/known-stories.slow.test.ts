@@ -102,6 +102,7 @@ test("small checkpoints on a tight, slow disk delay no write by rewriting the sh
     overwrites: true,
     checkpointBytesPerMs: 1_297,
     isPunctual: true,
+    hasOldLogs: true,
     remedy: "grow",
     hasBudgets: true,
   }));

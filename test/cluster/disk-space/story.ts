@@ -1,4 +1,6 @@
 /** An application fills the disks of a simulated cluster, and goes on for a while. Then an operator follows the status. */
+import { type Composite, DATE_MACHINE } from "@quorate/machine";
+import { withLogVersion } from "../../machine/begun.ts";
 import assert from "node:assert/strict";
 import { hostLimitsOf } from "../../../sim/src/world/node-options.ts";
 import { VirtualCluster, type VirtualNode, VirtualWorld } from "../virtual-cluster.ts";
@@ -56,6 +58,8 @@ export interface Story {
   readonly checkpointBytesPerMs?: number | undefined;
   /** Whether writes must meet their deadline even if that speed is too low for the size of the disks. */
   readonly isPunctual?: boolean;
+  /** Keeps the logs as 0.9.0 has them. Any further entry, such as that of the date, gives a pinned story another run. */
+  readonly hasOldLogs?: boolean;
   readonly remedy?: Remedy;
   /** Whether `diskBytes` are budgets on large disks. */
   readonly hasBudgets?: boolean;
@@ -71,6 +75,15 @@ function describe({ id, running, replicas, disk: { memory } }: VirtualNode): str
   return `node ${id}: ${JSON.stringify(running?.node.host?.status().diskShortage)}; saved/applied: ${slots.join()}; KiB: ${files.join(", ")}`;
 }
 
+function keepOldLog<Options extends { readonly machine: Composite }>(options: Options): Options {
+  withLogVersion(options.machine, 11);
+  Object.assign(
+    options.machine.machines,
+    options.machine.machines.splice(0).filter(({ name }) => name !== DATE_MACHINE),
+  );
+  return options;
+}
+
 export async function tell(story: Story): Promise<void> {
   const { seed, diskBytes, groups, kinds, traffic, waitMs, checkpointBytesPerMs = Infinity } = story;
   const world = new VirtualWorld({ seed, limitMs: waitMs + 3_600_000 });
@@ -80,7 +93,10 @@ export async function tell(story: Story): Promise<void> {
     groups,
     machines: machinesFor(kinds),
     hostLimits,
-    perNode: ({ id }) => ({ diskBudgetBytes: budgetOf(cluster.node(id)) }),
+    perNode: ({ id }) => ({
+      diskBudgetBytes: budgetOf(cluster.node(id)),
+      ...(story.hasOldLogs && { hooks: { beforeOpen: keepOldLog } }),
+    }),
   });
   let excess = "";
   try {

@@ -75,6 +75,8 @@ for (const [name, wait] of Object.entries(WAITS)) {
     const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, sizes: [1, 3] });
     for (const node of sites.west) node.kill();
     const ledger = await startLoad(sites);
+    // A group falls back only for a write, and all rooms of the ledger are in group 2.
+    await sites.connect().keyed(counter).at("h").call(null, LIMIT);
     await sites.world.until(async () => (await statusOf(sites)).groups["fallen-back"]?.length === 3);
     await ledger.stop();
     sites.arbiter[0]!.kill();
