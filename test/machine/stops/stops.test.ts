@@ -153,6 +153,17 @@ test("stop rule 5: a stopped machine misses nothing, also across a restart, and 
   assert.ok(log.composite.activeMachines.get("alarms").machine.rung[0][1] > resumedAt);
 });
 
+test("stop rule 5: a leader without memory or disk space does not run a stopped machine on trial", () => {
+  let runs = 0;
+  const counted = fromReducer({ name: "counted", version: 1, initial: "long", apply: (_, text) => [text, ++runs] });
+  const log = new LogOfMachines(compose([counted]));
+  const call = [{ session: log.open(60_000), number: 1 }, "counted", encodeCbor("")] as const;
+  const ask = () => [log.composite.needsMemory(...call), log.composite.freesSpace(...call)];
+  assert.deepEqual([ask(), runs], [[false, true], 2]);
+  stop(log, "counted");
+  assert.deepEqual([ask(), runs], [[true, false], 2]);
+});
+
 test("stop rule 5: stopped rooms join no transaction and do not move, but a decided transaction is completed", () => {
   const group = new Group({ machines: [keyed(fromReducer(recorder))] });
   assert.equal(group.outcome(reserve("decided", [write("a", "x")])), "reserved");

@@ -213,6 +213,7 @@ class RangesMachine implements SystemMachine<RangesShape> {
     const machines = this.#machines!;
     const active = machines.find(machineNameOf(part.address));
     if (active === undefined || active.shardable === null) return false;
+    if (active.account?.stop) return ifUnknown;
     try {
       const decoded = decodeCommand(active, part.command, machines);
       if ("reason" in decoded) return false;

@@ -15,7 +15,7 @@ type Story = (stage: Stage, client: VirtualClient) => Promise<void>;
 const WRITES_FOR_CHECKPOINT = 20;
 /** Under low limits, a checkpoint may follow every seal. */
 const TRIES_WITHOUT_CHECKPOINT = 4;
-/** Long enough for an election and an audit, and for the voters to tell the leader their claims. */
+/** Long enough for the voters to tell the leader their claims. */
 const CLAIMS_MS = 2_000;
 
 /** Stop rule 4. */
@@ -81,23 +81,22 @@ const changeCode: Story = async (stage, client) => {
   // No checkpoint may cover the word, and the changed code must want one.
   await restartAll(stage, 0, { checkpointEntries: 1_000 });
   let group = MAIN_GROUP;
-  for (let left = TRIES_WITHOUT_CHECKPOINT; left > 0; left--) {
+  let wordSlot = 0;
+  const doAllReplay = (): boolean =>
+    listVoters(stage, group).every((node) => (node.replicaOf(group)?.state().checkpointTo ?? Infinity) < wordSlot);
+  for (let left = TRIES_WITHOUT_CHECKPOINT; left > 0 && !doAllReplay(); left--) {
     ({ group } = await writeAndSeal(stage, client, "edition"));
-    const { ranAt } = checker.groups.get(group)!;
-    if (listVoters(stage, group).every((node) => node.replicaOf(group)!.state().checkpointTo < ranAt)) break;
+    wordSlot = checker.groups.get(group)!.ranAt;
   }
   const stopCount = checker.stops.length;
   await restartAll(stage, 1, { checkpointEntries: WRITES_FOR_CHECKPOINT });
-  await run.world.sleep(CLAIMS_MS);
-  // A replica whose checkpoint has the word replays nothing, and repairs the others.
-  await eventually(run.world, "D11", () => {
-    const isInDoubt = stage.cluster.nodes.some((node) => node.replicaOf(group)?.state().isInDoubt);
-    return isInDoubt && checker.groups.get(group)!.keeper === null
-      ? "replicas are in doubt, but nothing is stopped"
-      : "";
-  });
-  await run.world.sleep(CLAIMS_MS);
-  if (checker.groups.get(group)!.keeper === NO_KEEPER) {
+  // A replica whose checkpoint has the word does not replay it, and repairs the others.
+  if (doAllReplay()) {
+    const log = checker.groups.get(group)!;
+    await eventually(run.world, "D11", () => (log.stop === null ? "no replay is right, but nothing is stopped" : ""));
+    await run.world.sleep(CLAIMS_MS);
+    if (log.keeper !== NO_KEEPER)
+      run.fail("D14", `all replicas of group ${group} are refuted, but one became the keeper`);
     run.hit("all replicas refuted");
     await stage.checkService(client);
     for (let count = 0; count < WRITES_FOR_CHECKPOINT; count++)
