@@ -1,14 +1,13 @@
+import { pbkdf2Sync } from "node:crypto";
 import { fromReducer } from "quorate";
 
-/** Each command uses a quarter of a CPU second. */
+/** Each command uses a quarter of a CPU second or more. It cannot ask for the time, which stands still in a step. */
 export const seats = fromReducer({
   name: "seats",
   version: 1,
   initial: 0,
   apply(count) {
-    const began = process.cpuUsage();
-    let used = process.cpuUsage(began);
-    while (used.user + used.system < 250_000) used = process.cpuUsage(began);
+    pbkdf2Sync("seat", "row", 1_000_000, 64, "sha512");
     return [count + 1, null];
   },
 });
