@@ -4,8 +4,9 @@ import { sameBytes } from "@quorate/base";
 
 test("bytes are the same only if they have the same length and content", () => {
   const others = [[1, 2], [1, 3], [1], [1, 2, 3]];
-  assert.deepEqual(
-    others.map((other) => sameBytes(Uint8Array.of(1, 2), Uint8Array.from(other))),
-    [true, false, false, false],
-  );
+  for (const zeros of [[], new Array<number>(1_000).fill(0)])
+    assert.deepEqual(
+      others.map((other) => sameBytes(Uint8Array.of(...zeros, 1, 2), Uint8Array.of(...zeros, ...other))),
+      [true, false, false, false],
+    );
 });

@@ -243,3 +243,13 @@ test("each decoded byte string has a buffer of its own, whatever its size", () =
   for (const bytes of decodeTuple(encodeTuple(values)) as Uint8Array[])
     assert.equal(bytes.buffer.byteLength, bytes.length);
 });
+
+test("a long text has the bytes of its UTF-8, also if it outgrows the encoder's buffer", () => {
+  for (const character of ["x", "é", "€", "😀"])
+    for (const count of [65, 255, 4_000, 400_000]) {
+      const value = ["before", character.repeat(count), "after"];
+      const bytes = encodeTuple(value);
+      assert.ok(Buffer.from(new Encoder().encode(value)).equals(bytes), `${count} times ${character}`);
+      assert.throws(() => encodeTuple(value, bytes.length - 1), SizeExceeded);
+    }
+});

@@ -21,12 +21,25 @@ let poolUsed = 0;
  */
 export function copyOf(bytes: Uint8Array, from: number, end: number): Uint8Array {
   const length = end - from;
-  if (length < POOLED_LENGTH_MIN || length > POOLED_LENGTH_MAX) return bytes.slice(from, end);
+  return isPooled(length) ? copyToPool(bytes.subarray(from, end)) : bytes.slice(from, end);
+}
+
+/** Like `copyOf`, for all of `bytes`. The copy of a `Buffer` is a plain `Uint8Array`. */
+export function copyOfAll(bytes: Uint8Array): Uint8Array {
+  return isPooled(bytes.length) ? copyToPool(bytes) : new Uint8Array(bytes);
+}
+
+function isPooled(length: number): boolean {
+  return length >= POOLED_LENGTH_MIN && length <= POOLED_LENGTH_MAX;
+}
+
+function copyToPool(bytes: Uint8Array): Uint8Array {
+  const { length } = bytes;
   if (poolUsed + length > POOL_BYTES) {
     pool = new Uint8Array(POOL_BYTES);
     poolUsed = 0;
   }
-  pool.set(bytes.subarray(from, end), poolUsed);
+  pool.set(bytes, poolUsed);
   const copy = pool.subarray(poolUsed, poolUsed + length);
   poolUsed += length;
   return copy;

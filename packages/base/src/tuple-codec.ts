@@ -2,6 +2,7 @@ import type { Check } from "./check.ts";
 import { type Codec, SizeExceeded } from "./codec.ts";
 import { plainBytes } from "./plain-bytes.ts";
 import { copyOf } from "./small-copies.ts";
+import { decodeUtf8, isWellFormed } from "./utf8.ts";
 
 /**
  * A CBOR codec for fixed tuples, which writes each value in its shortest form. It encodes frames
@@ -16,7 +17,7 @@ import { copyOf } from "./small-copies.ts";
 /** Maximum nesting depth of arrays. */
 const DEPTH_MAX = 64;
 const HEAD_BYTES_MAX = 9;
-/** Up to this many characters, a loop is faster than `TextEncoder` and `TextDecoder`. */
+/** Up to this many characters, a loop is faster than `TextEncoder`. */
 const LOOP_TEXT_MAX = 64;
 /** Major types: the upper three bits of the first byte of an item (RFC 8949, section 3.1). */
 const [INTEGER, NEGATIVE, BYTES, TEXT, ARRAY, SIMPLE] = [0, 1, 2, 3, 4, 7] as const;
@@ -32,9 +33,10 @@ const [FALSE, TRUE, NULL, FLOAT_64] = [0xf4, 0xf5, 0xf6, 0xfb] as const;
  * replicas must write equal bytes.
  */
 const NAN_BITS = 0x7ff8000000000000n;
+/** For one UTF-16 code unit. */
+const UTF8_BYTES_MAX = 3;
 const TOO_SHORT = "it ends too early";
 const utf8Encoder = new TextEncoder();
-const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const floatBytes = new Uint8Array(8);
 const floatView = new DataView(floatBytes.buffer);
 let scratch: Uint8Array<ArrayBuffer> = new Uint8Array(4096);
@@ -129,13 +131,27 @@ function writeText(text: string, bytesMax: number): void {
     if (index === length) return;
     writtenBytes = start;
   }
-  const encoded = utf8Encoder.encode(text);
-  if (encoded.length !== length && /[\uD800-\uDFFF]/u.test(text))
+  writeUtf8(text, bytesMax);
+}
+
+/** The length of the head depends on that of the UTF-8. So this writes behind the longest head, and then moves the bytes. */
+function writeUtf8(text: string, bytesMax: number): void {
+  const start = writtenBytes + HEAD_BYTES_MAX;
+  const { read, written: fitted } = utf8Encoder.encodeInto(text, scratch.subarray(start));
+  let written = fitted;
+  if (read < text.length) {
+    resizeScratch(
+      Math.max(start + written + UTF8_BYTES_MAX * (text.length - read), scratch.length * 2),
+      start + written,
+    );
+    written += utf8Encoder.encodeInto(text.slice(read), scratch.subarray(start + written)).written;
+  }
+  if (written !== text.length && !isWellFormed(text))
     throw new TypeError("Cannot encode a string with half a surrogate pair: it has no UTF-8.");
-  reserve(encoded.length, bytesMax);
-  writeHead(TEXT, encoded.length);
-  scratch.set(encoded, writtenBytes);
-  writtenBytes += encoded.length;
+  if (writtenBytes + written > bytesMax) throw new SizeExceeded(bytesMax);
+  writeHead(TEXT, written);
+  scratch.copyWithin(writtenBytes, start, start + written);
+  writtenBytes += written;
 }
 
 function writeHead(major: number, argument: number): void {
@@ -205,7 +221,7 @@ function readItems(bytes: Uint8Array, count: number, depth: number, isPooled: bo
       if (argument > length - readBytes) throw malformed(TOO_SHORT);
       const from = readBytes;
       readBytes += argument;
-      if (major === TEXT) items[index] = readText(bytes, from, readBytes);
+      if (major === TEXT) items[index] = decodeUtf8(bytes, from, readBytes);
       else items[index] = isPooled ? copyOf(bytes, from, readBytes) : bytes.slice(from, readBytes);
     } else {
       if (major !== ARRAY || depth >= DEPTH_MAX) throw malformed(`byte ${first}, or more than ${DEPTH_MAX} levels`);
@@ -226,23 +242,6 @@ function readSimple(bytes: Uint8Array, first: number): null | boolean | number {
   if (Number.isNaN(value) && floatView.getBigUint64(0) !== NAN_BITS) throw malformed("an unusual NaN");
   if (Number.isSafeInteger(value) && !Object.is(value, -0)) throw malformed("an integer written as a float");
   return value;
-}
-
-function readText(bytes: Uint8Array, from: number, to: number): string {
-  const end = to - from > LOOP_TEXT_MAX ? from : to;
-  let text = "";
-  let index = from;
-  // Each step allocates a longer text, so take four characters at a time.
-  for (; index + 4 <= end; index += 4) {
-    const first = bytes[index]!;
-    const second = bytes[index + 1]!;
-    const third = bytes[index + 2]!;
-    const fourth = bytes[index + 3]!;
-    if ((first | second | third | fourth) >= 0x80) break;
-    text += String.fromCharCode(first, second, third, fourth);
-  }
-  for (; index < end && bytes[index]! < 0x80; index++) text += String.fromCharCode(bytes[index]!);
-  return text.length === to - from ? text : utf8Decoder.decode(bytes.subarray(from, to));
 }
 
 function malformed(what: string): TypeError {

@@ -1,5 +1,11 @@
 import { concatenate } from "../concatenate.ts";
-import type { TextPlace } from "./scan.ts";
+
+/** Where a text is in encoded bytes: its head begins at `head`, and its UTF-8 bytes at `start`. */
+export interface TextPlace {
+  readonly head: number;
+  readonly start: number;
+  readonly length: number;
+}
 
 /**
  * cbor-x decodes longer texts with a `TextDecoder` that removes a byte order mark at the beginning,
@@ -9,6 +15,10 @@ const KEPT_BYTES_MAX = 64;
 const MARK = [0xef, 0xbb, 0xbf];
 /** The head of a text whose length follows in four bytes. */
 const TEXT_HEAD = 0x7a;
+
+export function startsWithMark(text: Uint8Array): boolean {
+  return text[0] === MARK[0] && text[1] === MARK[1] && text[2] === MARK[2];
+}
 
 /**
  * Returns encoded bytes in which each text that would lose its byte order mark has a second one. So

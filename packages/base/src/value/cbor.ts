@@ -2,14 +2,13 @@ import { addExtension, Encoder, Tag } from "cbor-x";
 import type { Check } from "../check.ts";
 import { bundledCbor } from "./bundled-cbor.ts";
 import { type Codec, SizeExceeded } from "../codec.ts";
-import { plainBytes } from "../plain-bytes.ts";
-import { doubleLostMarks } from "./byte-order-mark.ts";
+import { doubleLostMarks, type TextPlace } from "./byte-order-mark.ts";
 import { MISUSED_TAG, PERSISTENT_MAP_TAG, SPECIAL_VALUE_TAG } from "./cbor-types.ts";
 import { MISPLACED_MAP } from "./flaws.ts";
 import { decodeMisusedTag, wrapMisusedTags } from "./misused-tags.ts";
 import { isObject, partsOf, withParts } from "./parts.ts";
 import { type PreparedMap, type PrepareMap, prepareValue } from "./prepare.ts";
-import { scanValue, type TextPlace } from "./scan.ts";
+import { scanValue } from "./scan.ts";
 import { SpecialValue, decodeSpecialValue } from "./special-value.ts";
 
 addExtension({
@@ -41,18 +40,27 @@ const CBOR_X_OPTIONS = {
 const encoder = new Encoder(CBOR_X_OPTIONS);
 const losesMarks = encoder.decode(encoder.encode("\uFEFF".repeat(100))).length < 100;
 
-/** The most common results have one byte each, from this one on (RFC 8949, section 3.3). */
-const FIRST_SIMPLE_BYTE = 0xf4;
-const SIMPLE_VALUES = [false, true, null, undefined];
-
 /**
  * Short inputs are decoded from a copy in this buffer. cbor-x and the scan each need a `DataView` of
  * their input, and creating one takes longer than the copy.
  */
 const shortInput = new Uint8Array(4096);
 const shortInputView = new DataView(shortInput.buffer);
-/** The types of cbor-x lack the second parameter. */
-const decoder = encoder as { decode(bytes: Uint8Array, end?: number): unknown };
+/** The types of cbor-x lack the second parameters. */
+const cborX = encoder as {
+  encode(value: unknown, mode?: number): Uint8Array;
+  decode(bytes: Uint8Array, end?: number): unknown;
+};
+/**
+ * Lets the next value overwrite this one in the buffer of cbor-x, which otherwise allocates as many bytes as it ever
+ * writes. Its `encode.js` exports this option, but its entry for Node does not.
+ */
+const RESET_BUFFER_MODE = 1024;
+
+/** The most common results have one byte each, from this one on (RFC 8949, section 3.3). */
+const FIRST_SIMPLE_BYTE = 0xf4;
+const SIMPLE_VALUES: readonly unknown[] = [false, true, null, undefined];
+const SIMPLE_ENCODINGS = SIMPLE_VALUES.map((_value, index) => Uint8Array.of(FIRST_SIMPLE_BYTE + index));
 
 /**
  * Encodes a value as CBOR (RFC 8949). Equal values give equal bytes. Objects, maps and sets count
@@ -70,35 +78,29 @@ const decoder = encoder as { decode(bytes: Uint8Array, end?: number): unknown };
  * key `__proto__`.
  */
 export function encodeCbor(value: unknown, bytesMax: number = Infinity): Uint8Array {
-  return encodeValue(value, bytesMax, null);
+  return new Uint8Array(encodeAsView(value, bytesMax, null));
 }
 
-/** Like `encodeCbor`. With `prepareMap`, it also takes a `PersistentMap`. */
-export function encodeValue(value: unknown, bytesMax: number, prepareMap: PrepareMap | null): Uint8Array {
+/**
+ * Like `encodeCbor`. With `prepareMap`, it also takes a `PersistentMap`. Copy the result at once: the next value that is
+ * encoded overwrites it.
+ */
+export function encodeAsView(value: unknown, bytesMax: number, prepareMap: PrepareMap | null): Uint8Array {
   const simple =
     value === null || value === undefined || typeof value === "boolean" ? SIMPLE_VALUES.indexOf(value) : -1;
-  if (simple < 0 || bytesMax < 1) return encodePrepared(prepareValue(value, bytesMax, prepareMap), bytesMax);
-  const bytes = new Uint8Array(1);
-  bytes[0] = FIRST_SIMPLE_BYTE + simple;
-  return bytes;
+  const encoded =
+    simple < 0 ? cborX.encode(prepareValue(value, bytesMax, prepareMap), RESET_BUFFER_MODE) : SIMPLE_ENCODINGS[simple]!;
+  if (encoded.length > bytesMax) throw new SizeExceeded(bytesMax);
+  return encoded;
 }
 
 export function tagAsMap(pages: Uint8Array): PreparedMap {
   return new Tag(pages, PERSISTENT_MAP_TAG);
 }
 
-/** Encodes a value that `prepareValue` returned. */
-export function encodePrepared(prepared: unknown, bytesMax: number = Infinity): Uint8Array {
-  const encoded = encoder.encode(prepared);
-  if (encoded.length > bytesMax) throw new SizeExceeded(bytesMax);
-  // Copy the bytes: cbor-x returns a view of a larger buffer, which would otherwise stay in memory
-  // as long as this value.
-  return plainBytes(encoded).slice();
-}
-
 /**
- * Like {@link encodePrepared}, but does not copy the bytes. Use the result at once: it is a view of
- * a buffer of cbor-x.
+ * Encodes a value that `prepareValue` returned. Use the result at once: it is a view of a large buffer of cbor-x, and
+ * keeps that in memory.
  */
 export function encodePreparedAsView(prepared: unknown): Uint8Array {
   return encoder.encode(prepared);
@@ -133,7 +135,7 @@ export function decodeValue(bytes: Uint8Array, reviveMap: ReviveMap | null): unk
   let value: unknown;
   try {
     const isPlain = misusedTags.length === 0 && !(losesMarks && markedTexts.length > 0);
-    value = isPlain ? decoder.decode(plain, length) : decoder.decode(adapt(plain.subarray(0, length), markedTexts));
+    value = isPlain ? cborX.decode(plain, length) : cborX.decode(adapt(plain.subarray(0, length), markedTexts));
   } catch (cause) {
     throw new TypeError(`Cannot decode a value: ${cause instanceof Error ? cause.message : String(cause)}.`, { cause });
   }

@@ -1,4 +1,5 @@
 /** The rules for values that can be encoded. Each function looks at one value, not at its parts. */
+import { isWellFormed } from "../utf8.ts";
 import { isPersistentMap } from "./map-brand.ts";
 import { builtInPrototypeOf } from "./parts.ts";
 import { isDatePrototype } from "./special-value.ts";
@@ -55,21 +56,30 @@ export function flawOfObject(value: object): string | null {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (ArrayBuffer.isView(value))
     return TYPED_ARRAYS.has(prototype) || value instanceof Uint8Array ? null : describe(value);
-  const keyCount = Object.keys(value).length;
-  const hasSymbols = Object.getOwnPropertySymbols(value).length > 0;
-  if (prototype === Array.prototype) {
-    const isDense = keyCount === (value as unknown[]).length && !hasSymbols;
-    return isDense ? null : "an array with holes, or with properties of its own";
-  }
-  if (prototype === Object.prototype) {
-    const isVisible = Object.getOwnPropertyNames(value).length === keyCount && !hasSymbols;
-    return isVisible ? null : "an object with symbols, or with properties that are not enumerable";
-  }
+  if (prototype === Array.prototype) return flawOfArray(value as unknown[]);
+  const keys = Object.keys(value);
+  if (prototype === Object.prototype) return flawOfPlainObject(value, keys);
   const builtIn = builtInPrototypeOf(prototype);
   if (builtIn !== Map.prototype && builtIn !== Set.prototype && !isDatePrototype(prototype))
     return describeUnsupported(value);
-  if (keyCount > 0 || hasSymbols) return `${describe(value)} with properties of its own`;
+  if (keys.length > 0 || hasSymbols(value)) return `${describe(value)} with properties of its own`;
   return isDatePrototype(prototype) && Number.isNaN((value as Date).getTime()) ? "an invalid Date" : null;
+}
+
+/** `flawOfObject` for a caller that has checked the prototype. */
+export function flawOfArray(array: readonly unknown[]): string | null {
+  const isDense = Object.keys(array).length === array.length && !hasSymbols(array);
+  return isDense ? null : "an array with holes, or with properties of its own";
+}
+
+/** `flawOfObject` for a caller that has checked the prototype, and has the `Object.keys`. */
+export function flawOfPlainObject(object: object, keys: readonly string[]): string | null {
+  const isVisible = Object.getOwnPropertyNames(object).length === keys.length && !hasSymbols(object);
+  return isVisible ? null : "an object with symbols, or with properties that are not enumerable";
+}
+
+function hasSymbols(object: object): boolean {
+  return Object.getOwnPropertySymbols(object).length > 0;
 }
 
 /** Returns why a property of an array or a plain object cannot be encoded, whatever its value. */
@@ -105,8 +115,3 @@ function describe(value: object): string {
   const { constructor } = value as { constructor?: unknown };
   return typeof constructor === "function" ? `an instance of ${constructor.name}` : "an object without a prototype";
 }
-
-const isWellFormed: (text: string) => boolean =
-  "isWellFormed" in String.prototype
-    ? (text) => (text as unknown as { isWellFormed(): boolean }).isWellFormed()
-    : (text) => !/[\uD800-\uDFFF]/u.test(text);

@@ -1,10 +1,20 @@
 import { SizeExceeded } from "../codec.ts";
 import { ignoreRejectionsIn } from "./stray-promises.ts";
-import { cannotEncode, flawOfObject, flawOfPrimitive, flawOfProperty, TYPED_ARRAYS, VALUE_DEPTH_MAX } from "./flaws.ts";
+import {
+  cannotEncode,
+  flawOfArray,
+  flawOfObject,
+  flawOfPlainObject,
+  flawOfPrimitive,
+  flawOfProperty,
+  TYPED_ARRAYS,
+  VALUE_DEPTH_MAX,
+} from "./flaws.ts";
 import { freezeContainer } from "./freeze.ts";
 import { type AnyMap, isPersistentMap } from "./map-brand.ts";
-import { builtInPrototypeOf } from "./parts.ts";
+import { builtInPrototypeOf, isObject } from "./parts.ts";
 import { replaceBuffers } from "./replace-buffers.ts";
+import { isSealed } from "./sealed.ts";
 import { prepareNumber, SpecialValue } from "./special-value.ts";
 import { unifyNans } from "./unify-nans.ts";
 
@@ -69,6 +79,9 @@ export function checkState<State>(state: State, known: KnownContainers): State {
   return preparation.hasBuffer ? checkState(replaceBuffers(state, known) as State, known) : state;
 }
 
+/** The key of the whole value. It is the first of each path, and no message shows it. */
+const WHOLE = null;
+
 class Preparation {
   /** Whether a `Buffer` was found. */
   hasBuffer = false;
@@ -83,6 +96,8 @@ class Preparation {
   /** Number of levels down to the deepest container that was found in the current one. */
   #deepestLevel = 0;
   #encodedBytesMin = 0;
+  /** The arrays and objects of a sealed value were checked when they entered their state, and cannot have changed. */
+  #isSealed = false;
 
   constructor(bytesMax: number, known: KnownContainers | null, prepareMap: PrepareMap | null) {
     this.#bytesMax = bytesMax;
@@ -91,11 +106,22 @@ class Preparation {
   }
 
   visit(value: unknown): unknown {
-    if (typeof value === "object" && value !== null) return this.#visitObject(value);
-    if (typeof value === "string") this.#addEncodedBytes(value.length + 1);
-    else this.#addEncodedBytes(typeof value === "bigint" ? 9 : 1);
-    this.#refuse(flawOfPrimitive(value));
-    return typeof value === "number" ? prepareNumber(value) : value;
+    this.#isSealed = isObject(value) && isSealed(value);
+    return this.#visitAt(WHOLE, value);
+  }
+
+  /** Most parts are primitives, so only an object adds its key to the path. */
+  #visitAt(key: unknown, value: unknown): unknown {
+    if (isObject(value)) {
+      this.#path.push(key);
+      const prepared = this.#visitObject(value);
+      this.#path.pop();
+      return prepared;
+    }
+    this.#addEncodedBytes(typeof value === "string" ? value.length + 1 : typeof value === "bigint" ? 9 : 1);
+    if (typeof value === "number") return prepareNumber(value);
+    this.#refuseAt(key, flawOfPrimitive(value));
+    return value;
   }
 
   #visitObject(value: object): unknown {
@@ -129,11 +155,12 @@ class Preparation {
       this.#addEncodedBytes(prepared.value.length);
       return prepared;
     }
-    this.#refuse(flawOfObject(value));
     const prototype: unknown = Object.getPrototypeOf(value);
-    if (prototype === Array.prototype) return this.#visitArray(value as unknown[]);
-    if (prototype === Object.prototype) return this.#visitPlain(value as Record<string, unknown>);
-    if (ArrayBuffer.isView(value)) return this.#visitBytes(value, prototype);
+    const isView = ArrayBuffer.isView(value);
+    if (prototype === Array.prototype && !isView) return this.#visitArray(value as unknown[]);
+    if (prototype === Object.prototype && !isView) return this.#visitPlain(value as Record<string, unknown>);
+    this.#refuse(flawOfObject(value));
+    if (isView) return this.#visitBytes(value, prototype);
     const builtIn = builtInPrototypeOf(prototype);
     if (builtIn === Map.prototype) return this.#visitMap(value as Map<unknown, unknown>);
     if (builtIn === Set.prototype) return this.#visitSet(value as Set<unknown>);
@@ -142,13 +169,16 @@ class Preparation {
   }
 
   #visitArray(array: unknown[]): unknown {
+    const isChecked = this.#isSealed;
+    if (!isChecked) this.#refuse(flawOfArray(array));
     const { length } = array;
     let copy: unknown[] | null = null;
     for (let index = 0; index < length; index++) {
-      this.#checkProperty(array, index);
-      const prepared = this.#visitAt(index, array[index]);
+      if (!isChecked) this.#refuseAt(index, flawOfProperty(array, index));
+      const value = array[index];
+      const prepared = this.#visitAt(index, value);
       if (copy !== null) copy[index] = prepared;
-      else if (!Object.is(prepared, array[index])) {
+      else if (!Object.is(prepared, value)) {
         copy = array.slice();
         copy[index] = prepared;
       }
@@ -157,9 +187,12 @@ class Preparation {
   }
 
   #visitPlain(object: Record<string, unknown>): unknown {
+    const keys = Object.keys(object);
+    const isChecked = this.#isSealed;
+    if (!isChecked) this.#refuse(flawOfPlainObject(object, keys));
     let copy: Record<string, unknown> | null = null;
-    for (const key of Object.keys(object)) {
-      this.#checkProperty(object, key);
+    for (const key of keys) {
+      if (!isChecked) this.#refuseAt(key, flawOfProperty(object, key));
       this.#addEncodedBytes(key.length + 1);
       const value = object[key];
       const prepared = this.#visitAt(key, value);
@@ -196,18 +229,6 @@ class Preparation {
     return replaceBuffers(view, null);
   }
 
-  #visitAt(key: unknown, value: unknown): unknown {
-    this.#path.push(key);
-    const prepared = this.visit(value);
-    this.#path.pop();
-    return prepared;
-  }
-
-  #checkProperty(object: object, key: string | number): void {
-    const flaw = flawOfProperty(object, key);
-    if (flaw !== null) throw cannotEncode([...this.#path, key], flaw);
-  }
-
   /**
    * Adds to the minimum length of the encoded value. Throws once this minimum is above the limit.
    */
@@ -217,6 +238,10 @@ class Preparation {
   }
 
   #refuse(flaw: string | null): void {
-    if (flaw !== null) throw cannotEncode(this.#path, flaw);
+    if (flaw !== null) throw cannotEncode(this.#path.slice(1), flaw);
+  }
+
+  #refuseAt(key: unknown, flaw: string | null): void {
+    if (flaw !== null) throw cannotEncode([...this.#path, key].slice(1), flaw);
   }
 }

@@ -1,3 +1,5 @@
+import { requireUtf8 } from "../utf8.ts";
+import { startsWithMark, type TextPlace } from "./byte-order-mark.ts";
 import {
   ARRAY,
   BYTES,
@@ -30,13 +32,6 @@ const ALLOWED_TAGS: ReadonlySet<number> = new Set([
   PERSISTENT_MAP_TAG,
 ]);
 
-/** Where a text is in encoded bytes: its head begins at `head`, and its UTF-8 bytes at `start`. */
-export interface TextPlace {
-  readonly head: number;
-  readonly start: number;
-  readonly length: number;
-}
-
 interface Findings {
   /** The texts that begin with a byte order mark. */
   readonly markedTexts: readonly TextPlace[];
@@ -60,8 +55,8 @@ export function scanValue(bytes: Uint8Array, view: DataView, length: number): Fi
   return scan;
 }
 
-const BYTE_ORDER_MARK = "\uFEFF";
-const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+/** Up to this length, a loop finds out faster than `requireUtf8` that a text is ASCII. */
+const LOOP_BYTES_MAX = 256;
 
 class Scan {
   readonly markedTexts: TextPlace[] = [];
@@ -97,8 +92,8 @@ class Scan {
         if ((tag === POSITIVE_BIGINT_TAG || tag === NEGATIVE_BIGINT_TAG) && argument > BIGINT_BITS_MAX / 8 + 1)
           throw malformedValueError("a bigint that is too long");
         if (argument > this.#length - position) throw malformedValueError("it ends too early");
-        if (major === TEXT && !isAscii(this.#view, position, position + argument))
-          this.#checkText({ head: from, start: position, length: argument });
+        if (major === TEXT && (argument > LOOP_BYTES_MAX || !isAscii(this.#view, position, position + argument)))
+          this.#checkText(from, position, argument);
         return position + argument;
       case ARRAY:
       case MAP: {
@@ -130,9 +125,10 @@ class Scan {
    * Throws for invalid UTF-8. Decoders replace invalid bytes in different ways, so replicas could end
    * up with different texts.
    */
-  #checkText(place: TextPlace): void {
-    const text = this.#bytes.subarray(place.start, place.start + place.length);
-    if (utf8Decoder.decode(text).startsWith(BYTE_ORDER_MARK)) this.markedTexts.push(place);
+  #checkText(head: number, start: number, length: number): void {
+    const text = this.#bytes.subarray(start, start + length);
+    requireUtf8(text);
+    if (startsWithMark(text)) this.markedTexts.push({ head, start, length });
   }
 
   /** Reads the head at `from` into `#argument` and `#position`, and returns the major type. */

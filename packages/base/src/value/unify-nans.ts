@@ -6,7 +6,7 @@ const FLOAT64_NAN = 0x7ff8_0000_0000_0000n;
  * NaNs with different bits, so replicas could otherwise get different bytes.
  */
 export function unifyNans(numbers: Float32Array | Float64Array): Float32Array | Float64Array {
-  if (!numbers.some((number) => Number.isNaN(number))) return numbers;
+  if (!numbers.includes(Number.NaN)) return numbers;
   const copy = numbers.slice();
   const bits = copy instanceof Float32Array ? new Uint32Array(copy.buffer) : new BigUint64Array(copy.buffer);
   copy.forEach((number, index) => {

@@ -1,4 +1,4 @@
-import { type AnyMap, type Check, type Codec, decodeValue, encodeWithMaps, reviveMap } from "@quorate/base";
+import { type AnyMap, type Check, type Codec, decodeValue, encodeMessageWithMaps, reviveMap } from "@quorate/base";
 import { MAPS_LOG_VERSION } from "../contract/log-rules.ts";
 
 export interface CommandCodec<Command> extends Codec<Command> {
@@ -20,7 +20,7 @@ export function createCommandCodec<Command>(check: Check<Command>): CommandCodec
     return reviveMap(pages);
   };
   return {
-    encode: encodeWithMaps,
+    encode: encodeMessageWithMaps,
     decode(bytes) {
       const countBefore = mapCount;
       const command = check(decodeValue(bytes, revive));
