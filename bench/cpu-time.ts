@@ -1,4 +1,5 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
+import { sum } from "./sum.ts";
 
 /**
  * Clock ticks per second in `/proc` (USER_HZ, proc(5)). Linux reports 100 on every platform that
@@ -19,7 +20,13 @@ export function cpuMicros(pid: number): number | null {
 export function familyCpuMicros(pid: number): number | null {
   const own = sumOfFields(pid, [14, 15, 16, 17]);
   const children = readProc(`${pid}/task/${pid}/children`)?.match(/\d+/gu) ?? [];
-  return own === null ? null : [...children].reduce((sum, child) => sum + (familyCpuMicros(Number(child)) ?? 0), own);
+  return own === null ? null : own + sum(children.map((child) => familyCpuMicros(Number(child)) ?? 0));
+}
+
+/** Returns the processor time of the living threads of a process. Unlike `cpuMicros`, it is not rounded to ticks of 10 ms. */
+export function threadsCpuMicros(pid: number): number {
+  const nanosOf = (thread: string): number => Number.parseInt(readProc(`${pid}/task/${thread}/schedstat`) ?? "0");
+  return sum(readdirSync(`/proc/${pid}/task`).map(nanosOf)) / 1_000;
 }
 
 /** Returns how many bytes a process has written to disks so far; null as for `cpuMicros`. */
@@ -45,7 +52,7 @@ function sumOfFields(pid: number, numbers: readonly number[]): number | null {
   // Field 2, the program name in brackets, may contain spaces, so we split only the text after it.
   // So `fields` begins with field 3.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return (numbers.reduce((sum, number) => sum + Number(fields[number - 3]), 0) * 1_000_000) / TICKS_PER_SECOND;
+  return (sum(numbers.map((number) => Number(fields[number - 3]))) * 1_000_000) / TICKS_PER_SECOND;
 }
 
 function readProc(path: string): string | null {

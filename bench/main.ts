@@ -14,6 +14,7 @@ import { measureLargeGroup } from "./large-group.ts";
 import { measureStore } from "./logs/store.ts";
 import { measureOverload } from "./overload/measure.ts";
 import { comparePeers } from "./peers/compare.ts";
+import { measureReplica } from "./replica/measure.ts";
 import { measureRestartPause } from "./restart-pause.ts";
 import { measureRoomSizes } from "./room-sizes.ts";
 import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
@@ -48,7 +49,6 @@ const { values, positionals } = parseArgs({
     "warm-up": { type: "string" },
     only: { type: "string" },
     peers: { type: "string" },
-    sides: { type: "string" },
     profile: { type: "string" },
     against: { type: "string" },
     checkout: { type: "string", default: THIS_CHECKOUT },
@@ -84,21 +84,28 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   peers: () =>
     comparePeers({
       folder,
-      seconds: numberOr("seconds", 60),
-      rounds: numberOr("rounds", 3),
-      keys: numberOr("keys", 10_000),
-      valueBytes,
+      seconds: optionalNumber(values.seconds),
+      warmUpSeconds: optionalNumber(values["warm-up"]),
+      rounds: optionalNumber(values.rounds),
+      callers: optionalNumber(values.callers),
+      keys: optionalNumber(values.keys),
+      valueBytes: optionalNumber(values["value-bytes"]),
       only: values.only?.split(",") ?? [],
       peers: values.peers?.split(","),
-      against: values.against,
+      against: values.against?.split(",") ?? [],
       plot: values.plot,
-      library: {
-        sides: values.sides?.split(","),
-        entries: optionalNumber(values.keys),
-        seconds: optionalNumber(values.seconds),
-        warmUpSeconds: optionalNumber(values["warm-up"]),
-        profile: values.profile,
-      },
+      profile: values.profile,
+    }),
+  replica: () =>
+    measureReplica({
+      folder,
+      only: values.only?.split(",") ?? [],
+      against: values.against?.split(",") ?? [],
+      entries: numberOr("keys", 100_000),
+      commandBytes: numberOr("value-bytes", 100_000),
+      callers: optionalNumber(values.callers),
+      turns: numberOr("rounds", 100),
+      profile: values.profile,
     }),
   counts: () => {
     const sizes = { callers: numberOr("callers", 256), waves: numberOr("rounds", 12) };

@@ -2,8 +2,9 @@
 export const USAGE = `usage: npm run bench -- NAME [OPTION]... [--json]
 
 peers: keys, locks, applications and state machines beside etcd, Redlock, Postgres and hashicorp/raft, and the cost of servers at rest
-    [--rounds N] [--seconds N] [--only LOAD,...] [--peers PEER,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH]
-    with --only library, also [--sides Quorate,other,raft] [--warm-up SECONDS] [--profile FOLDER]
+    [--only LOAD,...] [--peers PEER,...|none] [--against CHECKOUT,...] [--rounds N] [--seconds N] [--warm-up SECONDS] [--callers N] [--keys N] [--value-bytes N] [--profile FOLDER] [--plot FILE.svg] [--folder PATH]
+replica: what one command costs a replica, without disk and network
+    [--only MACHINE,...] [--against CHECKOUT,...] [--keys N] [--callers PER_BATCH] [--value-bytes N] [--rounds TURNS] [--profile FOLDER] [--folder PATH]
 counts: function calls, allocations and wake-ups: under load, at rest and for a lone caller
     [--only CALL,...] [--against CHECKOUT] [--callers N] [--rounds N] [--folder PATH]
 overload: successes and latencies at multiples of the capacity

@@ -1,4 +1,5 @@
-import type { Step, StepResult, System } from "./systems.ts";
+import type { StepResult } from "./server-run.ts";
+import type { Step, System } from "./systems.ts";
 
 /** On two cores, V8 needs about 40 s to compile the code of three nodes, a runner and a client. */
 export const WARM_UP_SECONDS = 50;

@@ -4,10 +4,12 @@ import { once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { createHistogram } from "node:perf_hooks";
+import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { WebSocket } from "ws";
 import { connectHttp } from "./http-locks.mjs";
+import { takeLatencies } from "./latencies.mjs";
 import { connectEtcd, connectRedlock } from "./lock-clients.mjs";
 
 /** @type {import("./systems.ts").Plan} */
@@ -15,7 +17,7 @@ const {
   operation,
   endpoints,
   connections,
-  steps,
+  entry = "quorate",
   keys,
   groups = 1,
   tenants = 1,
@@ -35,7 +37,7 @@ const draw = (/** @type {number} */ count) => Math.floor(Math.random() * count);
 /** @param {string} folder @param {number} connection @returns {Promise<Call>} */
 async function connectQuorate(folder, connection) {
   /** @type {typeof import("quorate")} */
-  const quorate = createRequire(join(folder, "package.json"))("quorate");
+  const quorate = createRequire(join(folder, "package.json"))(entry);
   const q = quorate.connect(endpoints);
   if (operation === "insert" || operation === "update") return prepareOrders(quorate, q, connection);
   const { kv, lock, keyed } = q;
@@ -165,6 +167,7 @@ async function runOpenLoop(rate, endMs, latencies) {
     await call(index, `key-${draw(keys)}`);
     latencies.record(Math.ceil(1_000 * (performance.now() - dueMs)) || 1);
   };
+  const recordedBefore = latencies.count;
   let sent = 0;
   let nowMs = performance.now();
   for (let dueMs = nowMs; dueMs < endMs; dueMs -= (1_000 * Math.log(1 - Math.random())) / rate) {
@@ -175,22 +178,25 @@ async function runOpenLoop(rate, endMs, latencies) {
     // A failed call ends the process, as an unhandled rejection.
     void send(sent++, dueMs);
   }
-  while (latencies.count < sent) await sleep(1);
+  while (latencies.count - recordedBefore < sent) await sleep(1);
 }
 
-for (const step of steps) {
+const latencies = createHistogram();
+
+/** @param {import("./systems.ts").Step} step */
+async function runStep(step) {
   const { callers, seconds, rate, pauseMs = 0 } = step;
   isContended = step.isContended ?? false;
-  const latencies = createHistogram();
-  const startMs = performance.now();
+  const [startMs, recordedBefore] = [performance.now(), latencies.count];
   const endMs = startMs + 1_000 * seconds;
   if (callers === 0) await sleep(1_000 * seconds);
   else if (rate === undefined) await runClosedLoop(callers, pauseMs, endMs, latencies);
   else await runOpenLoop(rate, endMs, latencies);
-  const [p50Ms, p99Ms, p999Ms] = [50, 99, 99.9].map((percent) => latencies.percentile(percent) / 1_000);
-  console.log(
-    JSON.stringify({ count: latencies.count, seconds: (performance.now() - startMs) / 1_000, p50Ms, p99Ms, p999Ms }),
-  );
+  return { calls: latencies.count - recordedBefore, seconds: (performance.now() - startMs) / 1_000 };
 }
-// The benchmark still reads the CPU time of this process, and then ends it.
-process.stdin.resume();
+
+for await (const line of createInterface(process.stdin)) {
+  const request = JSON.parse(line);
+  console.log(JSON.stringify(request.kind === "step" ? await runStep(request) : takeLatencies(latencies)));
+}
+process.exit();

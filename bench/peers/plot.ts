@@ -1,5 +1,5 @@
 import { type Axis, drawPlot, logAxis } from "../plot.ts";
-import type { StepResult } from "./systems.ts";
+import type { SideRow } from "./turn-report.ts";
 
 /** Returns a logarithmic axis of the whole decades that the values span. */
 function axisOf(title: string, values: readonly number[]): Axis {
@@ -8,11 +8,11 @@ function axisOf(title: string, values: readonly number[]): Axis {
 }
 
 /** Returns an SVG of median latency against throughput, with a line for each system. */
-export function plotOf(curves: ReadonlyMap<string, readonly StepResult[]>): string {
-  const pointOf = ({ opsPerSecond, p50Ms }: StepResult): readonly [number, number] => [opsPerSecond, p50Ms];
-  const all = [...curves.values()].flat();
-  const rates = all.map(({ opsPerSecond }) => opsPerSecond);
-  const latencies = all.map(({ p50Ms }) => p50Ms);
+export function plotOf(rows: readonly SideRow[]): string {
+  const pointOf = (row: SideRow): readonly [number, number] => [row.opsPerSecond, Number(row["p50Ms"])];
+  const rates = rows.map((row) => pointOf(row)[0]);
+  const latencies = rows.map((row) => pointOf(row)[1]);
+  const curves = Map.groupBy(rows, ({ side }) => side);
   return drawPlot({
     x: axisOf("puts a second", rates),
     y: axisOf("median latency in ms", latencies),

@@ -1,10 +1,11 @@
 // The load on Postgres: `node postgres-load.mjs PGBENCH PLAN` runs pgbench for each step. See `Plan` in systems.ts.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { createInterface } from "node:readline";
 
 const [pgbench = "", plan = ""] = process.argv.slice(2);
 /** @type {import("./systems.ts").Plan} */
-const { operation, endpoints, steps, keys, valueBytes, tenants } = JSON.parse(plan);
+const { operation, endpoints, keys, valueBytes, tenants } = JSON.parse(plan);
 
 /** @type {Record<string, string>} */
 const SCRIPTS = {
@@ -29,7 +30,11 @@ const SCRIPTS = {
 /** Each pgbench has new connections, whose first calls are slow. At a fixed rate, these seconds are added and ignored. */
 const SETTLING_SECONDS = 2;
 
-for (const { callers, seconds, rate: offered } of steps) {
+/** @type {number[]} */
+let latenciesMs = [];
+
+/** @param {import("./systems.ts").Step} step */
+function runStep({ callers, seconds, rate: offered }) {
   const flags = ["--no-vacuum", "--protocol=prepared", "--file=-", `--client=${callers}`, "--log"];
   // With --rate, the logged latency counts from the scheduled time.
   const pace =
@@ -47,9 +52,19 @@ for (const { callers, seconds, rate: offered } of steps) {
     .split("\n")
     .slice(SETTLING_SECONDS * (offered ?? 0));
   rmSync(log);
-  const latenciesMs = lines.map((line) => Number(line.split(" ")[2]) / 1_000).sort((one, other) => one - other);
-  const [p50Ms, p99Ms, p999Ms] = [0.5, 0.99, 0.999].map((share) => latenciesMs[Math.floor(share * latenciesMs.length)]);
+  for (const line of lines) latenciesMs.push(Number(line.split(" ")[2]) / 1_000);
   // The rate leaves out the time in which the callers connect.
-  console.log(JSON.stringify({ count, seconds: count / rate, p50Ms, p99Ms, p999Ms }));
+  return { calls: count, seconds: count / rate };
 }
-process.stdin.resume();
+
+function takeLatencies() {
+  const sorted = Float64Array.from(latenciesMs).sort();
+  latenciesMs = [];
+  const [p50Ms, p99Ms, p999Ms] = [0.5, 0.99, 0.999].map((share) => sorted[Math.floor(share * sorted.length)]);
+  return { p50Ms, p99Ms, p999Ms, slowestMs: sorted.at(-1) };
+}
+
+for await (const line of createInterface(process.stdin)) {
+  const request = JSON.parse(line);
+  console.log(JSON.stringify(request.kind === "step" ? runStep(request) : takeLatencies()));
+}

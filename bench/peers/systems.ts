@@ -1,15 +1,11 @@
-/** Starts three nodes of each system that the benchmark compares, and runs a load on them. */
+/** Starts three nodes of each system that the benchmark compares. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import * as quorate from "quorate";
 import { pause } from "../../packages/cli/src/tools/bench/load.ts";
 import { loadCheckout } from "../checkout.ts";
-import { familyCpuMicros } from "../cpu-time.ts";
-import { residentMiB } from "../resident-memory.ts";
 import { buildGo } from "./build-go.ts";
 import { countSnapshots } from "./snapshot-count.ts";
 
@@ -34,7 +30,8 @@ export interface Load {
   /** The number of tenants, for `insert` and `update`. */
   readonly tenants?: number;
   readonly valueBytes: number;
-  readonly steps: readonly Step[];
+  /** The entry point whose `connect` Quorate's callers use. The default is `quorate`. */
+  readonly entry?: "quorate/lite";
 }
 
 export interface Step {
@@ -49,28 +46,12 @@ export interface Step {
   readonly isContended?: boolean;
 }
 
-/** The argument of a load process, as JSON. The process prints a line of JSON after each step. */
+/** The argument of a load process, as JSON. See `LoadReplies` for its requests. */
 export interface Plan extends Load {
   readonly endpoints: readonly string[];
   /** The built checkout of Quorate whose client is used. */
   readonly checkout?: string;
   readonly lockClient?: System["lockClient"];
-}
-
-export interface StepResult {
-  readonly callers: number;
-  readonly opsPerSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  readonly p999Ms: number;
-  /** Those that one node has completed during the step; NaN unless it and the step before have a fixed rate. */
-  readonly checkpoints: number;
-  /** Of the nodes and the load together; NaN without `/proc`. */
-  readonly cpuMicrosPerOp: number;
-  /** The mean of the servers, in percent of a core. */
-  readonly serverCpuPercent: number;
-  /** The mean of the servers at the end of the step, without their child processes. */
-  readonly residentMiB: number;
 }
 
 export interface Nodes {
@@ -86,8 +67,9 @@ export interface System {
   readonly checkout?: string;
   /** Selects a client of `lock-clients.mjs`, or a way of `http-locks.mjs`. */
   readonly lockClient?: "Redlock" | "etcd" | "etcd txn" | undefined;
-  /** For the search of its best rate, if it cannot take any number of callers, or is warm sooner than V8. */
+  /** For the search of its best rate, if it cannot take any number of callers. */
   readonly callersMax?: number;
+  /** If it is warm sooner than V8. */
   readonly warmUpSeconds?: number;
   /** Resolves when the nodes serve, with their data in the empty `folder`. */
   start(folder: string, load: Load): Promise<Nodes>;
@@ -235,59 +217,4 @@ export function nodesOf(children: readonly ChildProcess[], endpoints: readonly s
 
 async function kill(child: ChildProcess): Promise<void> {
   if (child.exitCode === null && child.signalCode === null && child.kill("SIGKILL")) await once(child, "exit");
-}
-
-/** Runs `load` on new nodes, and returns a result for each step. Throws if a call fails. */
-export async function measure(system: System, load: Load, parentFolder: string): Promise<StepResult[]> {
-  const folder = mkdtempSync(join(parentFolder, "data-"));
-  const nodes = await system.start(folder, load);
-  const { checkout, loadCommand, lockClient } = system;
-  const plan: Plan = {
-    ...load,
-    endpoints: nodes.endpoints,
-    lockClient,
-    ...(checkout === undefined ? {} : { checkout }),
-  };
-  const child = spawn(loadCommand[0], [...loadCommand.slice(1), JSON.stringify(plan)], {
-    cwd: folder,
-    stdio: ["pipe", "pipe", "inherit"],
-  });
-  const readCpu = (): { servers: number; load: number } => ({
-    servers: nodes.pids.reduce((sum, pid) => sum + (familyCpuMicros(pid) ?? NaN), 0),
-    load: familyCpuMicros(child.pid!) ?? NaN,
-  });
-  const results: StepResult[] = [];
-  try {
-    let cpuBefore = readCpu();
-    let checkpointsBefore = NaN;
-    for await (const line of createInterface({ input: child.stdout })) {
-      const cpu = readCpu();
-      const { count, seconds, ...latencies } = JSON.parse(line) as Record<
-        "count" | "seconds" | "p50Ms" | "p99Ms" | "p999Ms",
-        number
-      >;
-      const { callers, rate } = load.steps[results.length]!;
-      const checkpoints = rate === undefined ? NaN : (nodes.countCheckpoints?.() ?? NaN);
-      const serverMicros = cpu.servers - cpuBefore.servers;
-      results.push({
-        callers,
-        opsPerSecond: count / seconds,
-        ...latencies,
-        checkpoints: checkpoints - checkpointsBefore,
-        cpuMicrosPerOp: (serverMicros + cpu.load - cpuBefore.load) / count,
-        serverCpuPercent: serverMicros / nodes.pids.length / seconds / 10_000,
-        residentMiB: Number.isNaN(serverMicros)
-          ? NaN
-          : nodes.pids.reduce((sum, pid) => sum + residentMiB(pid), 0) / nodes.pids.length,
-      });
-      checkpointsBefore = checkpoints;
-      cpuBefore = cpu;
-      if (results.length === load.steps.length) return results;
-    }
-    throw new Error(`the load "${load.operation}" failed in step ${results.length + 1}`);
-  } finally {
-    await kill(child);
-    await nodes.stop();
-    rmSync(folder, { recursive: true });
-  }
 }

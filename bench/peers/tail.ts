@@ -1,24 +1,25 @@
 /**
- * Compares the latencies of Quorate and a peer at a fixed rate. A round has three runs, each on new nodes:
+ * Compares the latencies of Quorate and a peer at a fixed rate. A round has these runs, each on new nodes:
  * 1. A closed loop finds the best rate of the peer.
  * 2. The peer gets half of that rate in an open loop.
- * 3. Quorate gets the same rate.
+ * 3. Each checkout of Quorate gets the same rate.
  */
 import { median } from "../median.ts";
 import { findBest, planSearch, WARM_UP_SECONDS } from "./best-rate.ts";
-import { type Load, measure, type Step, type StepResult, type System } from "./systems.ts";
+import { type Comparison, findSystems, sizesOf } from "./comparison.ts";
+import { measure, type StepResult } from "./server-run.ts";
+import { SOLO_ROUNDS } from "./solo-loads.ts";
+import type { Load, Step, System } from "./systems.ts";
 
-export const TAIL_CASES: Readonly<Record<string, { readonly operation: Load["operation"]; readonly peer: string }>> = {
+interface TailCase {
+  readonly operation: Load["operation"];
+  readonly peer: "etcd" | "Postgres";
+}
+
+export const TAIL_CASES: Readonly<Record<string, TailCase>> = {
   "put-tail": { operation: "put", peer: "etcd" },
   "transfer-tail": { operation: "transfer", peer: "Postgres" },
 };
-
-export interface TailOptions extends Pick<Load, "keys" | "valueBytes"> {
-  readonly folder: string;
-  readonly rounds: number;
-  /** The measured time at the fixed rate. */
-  readonly seconds: number;
-}
 
 const CONNECTIONS = 8;
 /** For the warm-up, and the size of Postgres's connection pool. */
@@ -27,16 +28,14 @@ const CALLERS = 64;
 const SETTLE_SECONDS = 5;
 
 /** Returns a row for each side, with the medians over all rounds. */
-export async function compareTails(
-  name: string,
-  systems: ReadonlyMap<string, System>,
-  { folder, rounds, seconds, keys, valueBytes }: TailOptions,
-): Promise<object[]> {
+export async function compareTails(name: string, comparison: Comparison): Promise<object[]> {
+  const { folder, checkouts, rounds = SOLO_ROUNDS, seconds = 60 } = comparison;
   const { operation, peer } = TAIL_CASES[name]!;
+  const systems = findSystems({ rivals: [peer] }, comparison);
   if (!systems.has(peer)) return [];
   const run = (system: System, steps: readonly Step[]): Promise<StepResult[]> =>
-    measure(system, { operation, connections: CONNECTIONS, keys, valueBytes, steps }, folder);
-  const bySide = new Map<string, StepResult[]>([peer, "Quorate"].map((side) => [side, []]));
+    measure(system, { operation, connections: CONNECTIONS, ...sizesOf(comparison) }, steps, folder);
+  const bySide = new Map<string, StepResult[]>([peer, ...checkouts.keys()].map((side) => [side, []]));
   for (let round = 1; round <= rounds; round++) {
     const best = findBest(await run(systems.get(peer)!, planSearch(systems.get(peer)!)));
     const rate = Math.round(best.opsPerSecond / 2);
@@ -50,7 +49,7 @@ export async function compareTails(
       process.stderr.write(`round ${round}, ${name}, ${side} at ${rate}: ${JSON.stringify(summarize([result]))}\n`);
     }
   }
-  return [...bySide].map(([system, results]) => ({ load: name, system, ...summarize(results) }));
+  return [...bySide].map(([side, results]) => ({ load: name, side, ...summarize(results) }));
 }
 
 function summarize(results: readonly StepResult[]): object {

@@ -13,9 +13,17 @@ export const SMOKE_RUNS: Readonly<Record<"calls" | "data" | "clusters", readonly
   calls: [
     {
       commands: ["peers --only library-bank-keys --against . --keys 100 --rounds 1 --warm-up 0.2 --seconds 0.5"],
-      figure: /"rateRatios":\{"other":\d/u,
+      figure: /"snapshotSeconds":\d.*"sides":"Quorate \/ other","rate":\d/u,
     },
-    { commands: ["peers --only get-256 --peers bare --keys 100 --rounds 1"], figure: /"cpuMicrosPerOp":\d/u },
+    {
+      commands: ["peers --only remote-16,library-large --peers none --keys 100 --warm-up 0 --seconds 0.2"],
+      figure: /"fullCollections":\[\d+,\d+,\d+,\d+\].*"library-large".*"cpuMicrosPerOp":\d/u,
+    },
+    { commands: ["replica --against . --keys 100 --callers 4 --rounds 2"], figure: /"cpuSpreadPercent":\d/u },
+    {
+      commands: ["peers --only put-1,lite-16 --peers bare --keys 100 --warm-up 0 --seconds 0.2 --profile DATA"],
+      figure: /"lite-16".*"cpuMicrosPerOp":\d.*"sides":"Quorate \/ bare","rate":\d/u,
+    },
     { commands: ["counts --only put --callers 4 --rounds 2"], figure: /"functionCalls":[1-9]/u },
     { commands: ["overload --only method --loads 0.5 --seconds 3"], figure: /"successPercent":\d/u },
     { commands: ["killed-leader --rounds 1"], figure: /"medianMs":\d/u },

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"log"
 	"math/rand"
 	"os"
@@ -19,6 +18,7 @@ import (
 )
 
 type step struct {
+	Kind    string
 	Callers int
 	Seconds float64
 	Rate    float64
@@ -28,7 +28,6 @@ type plan struct {
 	Operation                     string
 	Endpoints                     []string
 	Connections, Keys, ValueBytes int
-	Steps                         []step
 }
 
 type call func(caller int, key string) error
@@ -149,19 +148,13 @@ func runOpenLoop(s step, calls []call, keys int) []float64 {
 	return all
 }
 
-func run(s step, calls []call, keys int) map[string]float64 {
-	loop := runClosedLoop
-	if s.Rate > 0 {
-		loop = runOpenLoop
+func summarize(latenciesMs []float64) map[string]float64 {
+	if len(latenciesMs) == 0 {
+		return map[string]float64{}
 	}
-	start := time.Now()
-	all := loop(s, calls, keys)
-	seconds := time.Since(start).Seconds()
-	sort.Float64s(all)
-	return map[string]float64{
-		"count": float64(len(all)), "seconds": seconds, "p50Ms": all[len(all)/2], "p99Ms": all[len(all)*99/100],
-		"p999Ms": all[len(all)*999/1000],
-	}
+	sort.Float64s(latenciesMs)
+	at := func(share float64) float64 { return latenciesMs[int(share*float64(len(latenciesMs)-1))] }
+	return map[string]float64{"p50Ms": at(0.5), "p99Ms": at(0.99), "p999Ms": at(0.999), "slowestMs": at(1)}
 }
 
 func main() {
@@ -175,9 +168,22 @@ func main() {
 	for index := range calls {
 		calls[index] = connect(p, leader)
 	}
-	for _, s := range p.Steps {
-		fmt.Println(string(must(json.Marshal(run(s, calls, p.Keys)))))
+	var latenciesMs []float64
+	requests, replies := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	for requests.More() {
+		var s step
+		must(0, requests.Decode(&s))
+		if s.Kind == "latencies" {
+			must(0, replies.Encode(summarize(latenciesMs)))
+			latenciesMs = nil
+			continue
+		}
+		loop, start := runClosedLoop, time.Now()
+		if s.Rate > 0 {
+			loop = runOpenLoop
+		}
+		added := loop(s, calls, p.Keys)
+		must(0, replies.Encode(map[string]any{"calls": len(added), "seconds": time.Since(start).Seconds()}))
+		latenciesMs = append(latenciesMs, added...)
 	}
-	// The benchmark still reads the CPU time of this process, and then ends it.
-	must(io.ReadAll(os.Stdin))
 }

@@ -6,16 +6,18 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { connect } from "quorate";
+import { WAIT_MS_MAX } from "../../child.ts";
 import { secondsSince } from "../../seconds-since.ts";
-import { type Member, until, WAIT_MS_MAX } from "./member.ts";
-import type { Figures, Load } from "./run.ts";
+import type { Figures } from "../turn-report.ts";
+import { type Member, until } from "./member.ts";
+import type { Load } from "./run.ts";
 
 const DOWN_MS = 1_000;
+const READ_SECONDS = 3;
 
 /** Fails unless each member completes a snapshot that contains commands of the measurement. */
-export async function takeSnapshots(members: readonly Member[], { seconds }: Load): Promise<Figures> {
+export async function takeSnapshots(members: readonly Member[]): Promise<Figures> {
   const { applied } = await members[0]!.ask("status");
-  await sleep((seconds * 1_000) / 4);
   const startedMs = performance.now();
   await Promise.all(
     members.map(async (member) => {
@@ -34,7 +36,7 @@ export async function recoverFollowers(members: readonly Member[], load: Load): 
   try {
     const held = await bystander.lock.acquire("bystander");
     // Otherwise, the followers might only replay the log.
-    const ofSnapshots = await takeSnapshots(members, load);
+    const ofSnapshots = await takeSnapshots(members);
     const restartSeconds = await recover(restarted, leader, load, { isWiped: false });
     const wipeSeconds = await recover(wiped, leader, load, { isWiped: true });
     return { ...ofSnapshots, restartSeconds, wipeSeconds, locksLost: Number(held.signal.aborted) };
@@ -46,9 +48,7 @@ export async function recoverFollowers(members: readonly Member[], load: Load): 
 /** Kills a member, and returns the seconds from its new start until it has caught up. */
 async function recover(member: Member, leader: Member, load: Load, { isWiped }: { isWiped: boolean }): Promise<number> {
   const { id, data, addresses, checkout } = member.settings;
-  member.recordPeakMiB();
-  await member.endPhase("before-kill");
-  await member.kill();
+  await member.crash();
   if (isWiped) rmSync(data, { recursive: true });
   await sleep(DOWN_MS);
 
@@ -71,6 +71,6 @@ async function recover(member: Member, leader: Member, load: Load, { isWiped }: 
 }
 
 /** A follower reads random entries of its own replica, while it applies the commands of the callers. */
-export function readLocally(members: readonly Member[], { entries, seconds }: Load): Promise<Figures> {
-  return members[1]!.ask("read", { entries, seconds });
+export function readLocally(members: readonly Member[], { entries }: Load): Promise<Figures> {
+  return members[1]!.ask("read", { entries, seconds: READ_SECONDS });
 }

@@ -90,6 +90,19 @@ function defineBankWithKeys() {
   };
 }
 
+/** Adds up the lengths of its commands. */
+function defineLarge({ commandBytes }) {
+  const command = Uint8Array.from({ length: commandBytes }, (_, index) => index * 31);
+  const machine = fromReducer({
+    name: "large",
+    version: 1,
+    initial: 0,
+    apply: (sum, bytes) => [sum + bytes.length, null],
+  });
+  const call = (client) => client.call(command);
+  return { machine, fill: call, change: call };
+}
+
 export const MACHINES = {
   counts: () => defineMap("counts", (count = 0) => count + 1),
   records: () =>
@@ -100,4 +113,5 @@ export const MACHINES = {
     ),
   bank: defineBank,
   "bank-keys": defineBankWithKeys,
+  large: defineLarge,
 };

@@ -1,23 +1,23 @@
-/** Controls a process with an embedded member. Each request and each reply is a line of JSON. */
-import { type ChildProcessByStdio, spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
-import type { Readable, Writable } from "node:stream";
+/** Controls a process with an embedded member, or with a remote client of the members. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Child, WAIT_MS_MAX } from "../../child.ts";
+import { cpuMicros } from "../../cpu-time.ts";
 import { peakResidentMiB } from "../../resident-memory.ts";
+import type { Figures } from "../turn-report.ts";
+import type { Meter } from "../turns.ts";
 
 const POLL_MS = 100;
-export const WAIT_MS_MAX = 120_000;
 
 export interface MemberSettings {
-  readonly id: number;
+  /** Null for a remote client. */
+  readonly id: number | null;
   readonly data: string;
   readonly addresses: readonly string[];
-  readonly machine: "counts" | "records" | "bank" | "bank-keys";
+  readonly machine: "counts" | "records" | "bank" | "bank-keys" | "large";
+  /** Only for the machine `large`. */
+  readonly commandBytes: number | undefined;
   /** The built checkout whose package it runs, if it is a member of Quorate. */
   readonly checkout: string | undefined;
-  /** The prefix of the paths of its CPU profiles. */
-  readonly profile: string | undefined;
 }
 
 export interface Status {
@@ -30,25 +30,24 @@ export interface Status {
   readonly snapshot: number;
 }
 
-/** The reply to each kind of request. Only Quorate's members know `size`, `read` and `profile`. */
+/** The reply to each kind of request. Only Quorate's members know `size` and `read`. */
 interface Replies {
   status: Status;
   fill: null;
   start: null;
-  stop: { readonly calls: number; readonly failed: number; readonly p50Ms: number; readonly slowestMs: number };
+  stop: { readonly calls: number; readonly failed: number; readonly seconds: number };
+  latencies: Figures;
   snapshot: null;
   size: number;
   read: { readonly localReadMicros: number; readonly barrierMicros: number };
-  profile: null;
 }
 
-export class Member {
+export class Member implements Meter {
   readonly settings: MemberSettings;
   readonly #command: readonly string[];
-  #child!: ChildProcessByStdio<Writable, Readable, null>;
-  #replies!: AsyncIterator<string>;
-  #closed!: Promise<unknown>;
-  #peakMiB = 0;
+  #child!: Child<Replies>;
+  /** Of the processes that `crash` has ended. */
+  #earlier = { cpuMicros: 0, peakMiB: 0 };
 
   constructor(command: readonly string[], settings: MemberSettings) {
     this.#command = command;
@@ -57,40 +56,34 @@ export class Member {
   }
 
   get pid(): number {
-    return this.#child.pid!;
+    return this.#child.pid;
   }
 
   start({ join }: { readonly join: boolean }): void {
-    const [program, ...args] = [...this.#command, JSON.stringify({ ...this.settings, join })];
-    this.#child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
-    this.#closed = once(this.#child, "close");
-    this.#replies = createInterface(this.#child.stdout)[Symbol.asyncIterator]();
+    const { id } = this.settings;
+    this.#child = new Child(id === null ? "the client" : `member ${id}`, this.#command, { ...this.settings, join });
   }
 
-  async ask<Kind extends keyof Replies>(kind: Kind, fields: object = {}): Promise<Replies[Kind]> {
-    this.#child.stdin.write(`${JSON.stringify({ kind, ...fields })}\n`);
-    const timer = setTimeout(() => this.#child.kill("SIGKILL"), WAIT_MS_MAX);
-    const reply = await this.#replies.next();
-    clearTimeout(timer);
-    if (reply.done === true)
-      throw new Error(`member ${this.settings.id} has ended, or did not answer "${kind}" within ${WAIT_MS_MAX} ms`);
-    return JSON.parse(reply.value) as Replies[Kind];
+  ask<Kind extends keyof Replies>(kind: Kind, fields: object = {}): Promise<Replies[Kind]> {
+    return this.#child.ask(kind, fields);
   }
 
-  /** Saves what the profiler, if any, has recorded since the last phase. */
-  async endPhase(phase: string): Promise<void> {
-    if (this.settings.profile !== undefined) await this.ask("profile", { phase });
+  cpuMicros(): number {
+    return this.#earlier.cpuMicros + (cpuMicros(this.pid) ?? NaN);
   }
 
-  /** Returns the peak resident memory of this process, and of the earlier ones on which it was called. */
-  recordPeakMiB(): number {
-    this.#peakMiB = Math.max(this.#peakMiB, peakResidentMiB(this.pid));
-    return this.#peakMiB;
+  peakMiB(): number {
+    return Math.max(this.#earlier.peakMiB, peakResidentMiB(this.pid));
   }
 
-  async kill(): Promise<void> {
-    this.#child.kill("SIGKILL");
-    await this.#closed;
+  /** Kills the process, but keeps its figures for the next start. */
+  crash(): Promise<void> {
+    this.#earlier = { cpuMicros: this.cpuMicros(), peakMiB: this.peakMiB() };
+    return this.kill();
+  }
+
+  kill(): Promise<void> {
+    return this.#child.kill();
   }
 }
 

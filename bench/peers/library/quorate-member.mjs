@@ -1,50 +1,51 @@
-// A process with an embedded node, which answers the requests of `member.ts`. It is JavaScript, so it needs no loader.
-import { writeFileSync } from "node:fs";
-import { Session } from "node:inspector/promises";
+// A process with an embedded node or a remote client, which answers the requests of `member.ts`. It is JavaScript, so it needs no loader.
+import { createHistogram } from "node:perf_hooks";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
+import { takeLatencies } from "../latencies.mjs";
 import { MACHINES } from "./machines.mjs";
-import { createNode, QuorateError } from "./quorate.mjs";
+import { connect, createNode, QuorateError } from "./quorate.mjs";
 
 const READS_PER_BARRIER = 1_000;
 
-const { id, data, addresses, machine: name, join, profile } = JSON.parse(process.argv[2]);
-const { machine, fill, change } = MACHINES[name]();
-const inspector = new Session();
-if (profile !== undefined) {
-  inspector.connect();
-  await inspector.post("Profiler.enable");
-  await inspector.post("Profiler.start");
+const settings = JSON.parse(process.argv[2]);
+const { id, data, addresses, join } = settings;
+const { machine, fill, change } = MACHINES[settings.machine](settings);
+
+function startNode() {
+  return createNode({
+    cluster: "library",
+    id,
+    data,
+    join,
+    peers: new Map(addresses.map((address, index) => [index + 1, address])),
+    machines: [machine],
+    onFailed(error) {
+      console.error(error);
+      process.exit(1);
+    },
+  });
 }
 
-const node = await createNode({
-  cluster: "library",
-  id,
-  data,
-  join,
-  peers: new Map(addresses.map((address, index) => [index + 1, address])),
-  machines: [machine],
-  onFailed(error) {
-    console.error(error);
-    process.exit(1);
-  },
-});
-const client = node.machine(machine);
-let tally = { latenciesMs: [], failed: 0 };
+const node = id === null ? null : await startNode();
+const client = (node ?? connect(addresses)).machine(machine);
+const latencies = createHistogram();
+let turn = { startedMs: 0, calls: 0, failed: 0 };
 let running = [];
 let isStopped = false;
 
 async function keepCalling(entries) {
-  while (!isStopped) {
-    const index = Math.floor(Math.random() * entries);
-    const startedMs = performance.now();
+  for (let nowMs = performance.now(); !isStopped;) {
+    const sentMs = nowMs;
     try {
-      await change(client, index);
+      await change(client, Math.floor(Math.random() * entries));
+      turn.calls++;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (tally.failed++ === 0) console.error(`a call failed with ${error.code}: ${error.message}`);
+      if (turn.failed++ === 0) console.error(`a call failed with ${error.code}: ${error.message}`);
     }
-    tally.latenciesMs.push(performance.now() - startedMs);
+    nowMs = performance.now();
+    latencies.record(Math.ceil(1_000 * (nowMs - sentMs)) || 1);
   }
 }
 
@@ -78,25 +79,20 @@ const handlers = {
   fill: ({ from, to }) => fill(client, from, to),
   size: () => client.read(null, { level: "stale", at: id }),
   start({ callers, entries }) {
-    tally = { latenciesMs: [], failed: 0 };
+    turn = { startedMs: performance.now(), calls: 0, failed: 0 };
     isStopped = false;
     running = Array.from({ length: callers }, () => keepCalling(entries));
   },
   async stop() {
     isStopped = true;
     await Promise.all(running);
-    const sorted = Float64Array.from(tally.latenciesMs).sort();
-    return { calls: sorted.length, failed: tally.failed, p50Ms: sorted[sorted.length >> 1], slowestMs: sorted.at(-1) };
+    return { calls: turn.calls, failed: turn.failed, seconds: (performance.now() - turn.startedMs) / 1_000 };
   },
+  latencies: () => takeLatencies(latencies),
   async snapshot() {
     // A request for the first chunk of the present state makes the replica take a checkpoint.
     const { replica } = node;
     await promisify(replica.snapshot).call(replica, 0, 0, replica.state().revision);
-  },
-  async profile({ phase }) {
-    const stopped = await inspector.post("Profiler.stop");
-    writeFileSync(`${profile}-${phase}.cpuprofile`, JSON.stringify(stopped.profile));
-    await inspector.post("Profiler.start");
   },
 };
 

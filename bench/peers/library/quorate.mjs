@@ -3,6 +3,6 @@ import { pathToFileURL } from "node:url";
 
 const { checkout } = JSON.parse(process.argv[2]);
 
-export const { createNode, fromReducer, PersistentMap, QuorateError } = await import(
+export const { connect, createNode, fromReducer, PersistentMap, QuorateError } = await import(
   pathToFileURL(`${checkout}/dist/index.js`)
 );

@@ -37,14 +37,16 @@ type machine interface {
 	change(index int) []byte
 }
 
-func newMachine(name string) machine {
-	switch name {
+func newMachine(own settings) machine {
+	switch own.Machine {
 	case "counts":
 		return &counts{map[string]int{}}
+	case "large":
+		return newLarge(own.CommandBytes)
 	case "bank":
 		return &bank{balances: map[string]int{}, results: map[string]int{}}
 	}
-	log.Fatalf("unknown machine %q", name)
+	log.Fatalf("unknown machine %q", own.Machine)
 	return nil
 }
 
@@ -81,10 +83,11 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 func (snapshot) Release() {}
 
 type settings struct {
-	ID        int
-	Data      string
-	Addresses []string
-	Machine   string
+	ID           int
+	Data         string
+	Addresses    []string
+	Machine      string
+	CommandBytes int
 }
 
 func startNode(own settings, state machine) *raft.Raft {
@@ -116,7 +119,9 @@ type member struct {
 	machine   machine
 	isStopped atomic.Bool
 	// Each caller sends one tally when it stops.
-	tallies chan tally
+	tallies     chan tally
+	started     time.Time
+	latenciesMs []float64
 }
 
 func (m *member) call(command []byte) error {
@@ -137,15 +142,26 @@ func (m *member) keepCalling(entries int) {
 
 func (m *member) stop() any {
 	m.isStopped.Store(true)
-	var all []float64
-	failed := 0
-	for caller := 0; caller < cap(m.tallies); caller++ {
-		each := <-m.tallies
-		all = append(all, each.latenciesMs...)
+	tallies := make([]tally, cap(m.tallies))
+	for caller := range tallies {
+		tallies[caller] = <-m.tallies
+	}
+	seconds, calls, failed := time.Since(m.started).Seconds(), 0, 0
+	for _, each := range tallies {
+		m.latenciesMs = append(m.latenciesMs, each.latenciesMs...)
+		calls += len(each.latenciesMs) - each.failed
 		failed += each.failed
 	}
-	sort.Float64s(all)
-	return map[string]any{"calls": len(all), "failed": failed, "p50Ms": all[len(all)/2], "slowestMs": all[len(all)-1]}
+	return map[string]any{"calls": calls, "failed": failed, "seconds": seconds}
+}
+
+func summarize(latenciesMs []float64) map[string]float64 {
+	if len(latenciesMs) == 0 {
+		return map[string]float64{}
+	}
+	sort.Float64s(latenciesMs)
+	at := func(share float64) float64 { return latenciesMs[int(share*float64(len(latenciesMs)-1))] }
+	return map[string]float64{"p50Ms": at(0.5), "p99Ms": at(0.99), "p999Ms": at(0.999), "slowestMs": at(1)}
 }
 
 type request struct {
@@ -167,12 +183,17 @@ func (m *member) answer(asked request) any {
 		exitOn(m.call(m.machine.fill(asked.From, asked.To)))
 	case "start":
 		m.isStopped.Store(false)
+		m.started = time.Now()
 		m.tallies = make(chan tally, asked.Callers)
 		for caller := 0; caller < asked.Callers; caller++ {
 			go m.keepCalling(asked.Entries)
 		}
 	case "stop":
 		return m.stop()
+	case "latencies":
+		figures := summarize(m.latenciesMs)
+		m.latenciesMs = nil
+		return figures
 	case "snapshot":
 		exitOn(m.node.Snapshot().Error())
 	default:
@@ -184,7 +205,7 @@ func (m *member) answer(asked request) any {
 func main() {
 	var own settings
 	exitOn(json.Unmarshal([]byte(os.Args[1]), &own))
-	state := newMachine(own.Machine)
+	state := newMachine(own)
 	self := member{node: startNode(own, state), machine: state}
 	requests, replies := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for requests.More() {
