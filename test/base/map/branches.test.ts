@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
-import { branchOf, findChild, removeChild, splitChild } from "../../../packages/base/src/map/branches.ts";
+import { branchOf, findChild, removeChild, Split, splitChild } from "../../../packages/base/src/map/branches.ts";
 
 /** Few letters, so that keys often share an abbreviation, or differ from its padding only in length. */
 const ending = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 6 });
@@ -21,7 +21,7 @@ test("a branch finds the child that a comparison with each fence finds, while fe
         if (typeof change === "number") {
           if (branch.children.length > 1) branch = removeChild(branch, change % branch.children.length);
         } else if (!branch.fences.includes(change))
-          branch = splitChild(branch, countUpTo(change), { left: "block", fence: change, right: "block" });
+          branch = splitChild(branch, countUpTo(change), new Split("block", change, "block"));
         const neighbours = branch.fences.flatMap((fence) => [fence.slice(0, -1), fence, `${fence}\0`]);
         for (const key of [...keys, ...neighbours]) assert.equal(findChild(branch, key), countUpTo(key));
       }

@@ -10,6 +10,7 @@ import {
   encodeWithMaps,
   listDifferences,
   lowerKnobs,
+  MapContents,
   type MapKey,
   type MapRange,
   PersistentMap,
@@ -100,6 +101,84 @@ test("each version of a map behaves as a sorted array, and equal maps have equal
     }),
     { seed: 1, numRuns: 60 },
   );
+});
+
+/** Few keys, so that a change often has the key of a lookup in another version. Some begin with others. */
+const nearKey = fc.oneof(
+  fc.string({ unit: fc.constantFrom("a", "b"), maxLength: 4 }),
+  fc.tuple(fc.nat(3), fc.constantFrom("", "k".repeat(130))),
+);
+const anyStep = fc.record({
+  verb: fc.constantFrom("get", "get", "with", "with", "with", "without", "restore"),
+  age: fc.oneof({ arbitrary: fc.constant(0), weight: 4 }, fc.nat(6)),
+  key: fc.option(nearKey, { freq: 2 }),
+  value: anyValue,
+});
+
+test("lookups and changes of any version, in any order, leave each version as its model", async (t) => {
+  t.after(lowerKnobs({ "maps.pageBytes": 100, "maps.blockLengthMax": 40, "maps.childrenMax": 3 }));
+  await fc.assert(
+    fc.property(fc.array(anyStep, { maxLength: 200, size: "max" }), (steps) => {
+      const versions = [{ map: PersistentMap.empty<MapKey>(), sorted: [] as Entry[] }];
+      let key: MapKey = "";
+      for (const step of steps) {
+        const { map, sorted } = versions.at(-1 - (step.age % versions.length))!;
+        const wanted: MapKey = (key = step.key ?? key);
+        const others = sorted.filter(([each]) => compare(each, wanted) !== 0);
+        if (step.verb === "get") assert.deepEqual(map.get(key), sorted.find((entry) => !others.includes(entry))?.[1]);
+        else if (step.verb === "without") versions.push({ map: map.without(key), sorted: others });
+        else if (step.verb === "restore") versions.push({ map: decodeWithMaps(encodeWithMaps(map)) as never, sorted });
+        else {
+          others.push([key, step.value]);
+          versions.push({ map: map.with(key, step.value), sorted: others.sort(([a], [b]) => compare(a, b)) });
+        }
+      }
+      for (const { map, sorted } of versions) assert.deepEqual([map.size, [...map]], [sorted.length, sorted]);
+    }),
+    { seed: 1, numRuns: 25 },
+  );
+});
+
+test("a lookup in a map that is being restored does not hide the pages that follow", () => {
+  const source = contentsOf(PersistentMap.from([["a", 1]]) as never);
+  const [key] = source.read().next().value!;
+  const restored = new MapContents();
+  assert.equal(restored.get(key), undefined);
+  for (const page of source.writePages()) restored.appendPages(page);
+  assert.equal(restored.get(key), 1);
+});
+
+test("a stack overflow at any point of a lookup or change leaves all maps valid", (t) => {
+  t.after(lowerKnobs({ "maps.blockLengthMax": 40, "maps.childrenMax": 3 }));
+  const entries = Array.from({ length: 40 }, (_, index): [string, number] => [`key ${index + 10}`, index]);
+  const map = PersistentMap.from(entries);
+  const changed: [key: string, found: number | undefined, next: typeof map][] = [];
+  let overflows = 0;
+  // On its way up, it tries a change with more and more stack. A small frame makes the steps small.
+  function descend(): void {
+    try {
+      descend();
+    } catch {
+      overflows++;
+    }
+    if (changed.length < 20) change();
+  }
+  function change(): void {
+    for (let index = 0; index < 8; index++) {
+      const key = `key ${index * 7}`;
+      changed[changed.length] = [key, map.get(key), map.with(key, -1)];
+    }
+  }
+  change();
+  changed.length = 0;
+  descend();
+  assert.ok(overflows > 1, "a change has run out of stack");
+  assert.deepEqual([...map], entries);
+  for (const [key, found, next] of changed) {
+    const model = new Map(entries);
+    assert.equal(found, model.get(key));
+    assert.deepEqual(next, PersistentMap.from(model.set(key, -1)));
+  }
 });
 
 test("old versions keep their entries while a tree of several levels grows and shrinks", (t) => {

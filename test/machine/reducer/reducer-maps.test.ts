@@ -85,6 +85,21 @@ for (const [kind, setup] of KINDS) {
   });
 }
 
+test("a state takes a map that was derived from its own, and copies one that was derived from a constant", () => {
+  const made: unknown[] = [];
+  const machine = fromReducer({
+    ...head,
+    initial: NONE,
+    apply(map, isOwn: boolean) {
+      const next = (isOwn ? map : NONE).with(1, { key: 1 });
+      made.push(next);
+      return [next, map === made.at(-2)];
+    },
+  }).create(context);
+  const isTaken = [true, false, true].map((isOwn) => machine.apply(isOwn, at));
+  assert.deepEqual(isTaken, [false, true, false]);
+});
+
 test("a room with a map can be imported once the log knows maps", () => {
   const rooms = fromReducer({ ...head, initial: NONE, apply: (map, _command: null) => [map, null] });
   const machine = new OneReducer(rooms, { isKeyed: true, logVersion: 8 });

@@ -2,104 +2,111 @@
  * A branch of the tree of a `PersistentMap` (`block-tree.ts`): its children, the fences between them, and their search.
  *
  * In a large map, a lookup takes as long as its cache misses, and each fence is a string of its own, somewhere in the heap.
- * So a search reads _abbreviations_ instead, which are one short string: a prefix that all fences share, and then the next
- * four bytes of each fence, padded with zeros. It reads a fence itself only if the key has the same abbreviation.
+ * So a search reads _abbreviations_ instead: the four bytes of each fence that follow a prefix which all fences share, padded
+ * with zeros, as one integer. It reads a fence itself only if the key has the same abbreviation.
  *
  * Invariants:
  * - A branch never changes. A copy with another child shares its fences and abbreviations.
  * - Of two keys with the prefix, the higher one never has a lower abbreviation. The prefix need not be the longest one.
  */
-import { copyText, joinText } from "./blocks.ts";
+import { copyText, countShared } from "./blocks.ts";
 
 export type BlockTree = string | Branch;
 
 export interface Branch {
+  readonly prefix: string;
+  readonly abbreviations: readonly number[];
   /** Fence `i` is between the children `i` and `i + 1`. */
   readonly fences: readonly string[];
-  readonly abbreviations: string;
   readonly children: readonly BlockTree[];
 }
 
 /** The two trees that take the place of one. */
-export interface Split {
+export class Split {
   readonly left: BlockTree;
   readonly fence: string;
   readonly right: BlockTree;
+
+  constructor(left: BlockTree, fence: string, right: BlockTree) {
+    this.left = left;
+    this.fence = fence;
+    this.right = right;
+  }
 }
 
 const ABBREVIATION_LENGTH = 4;
+/** Flipping it lets signed integers, which V8 does not box, sort as their bytes do. */
+const SIGN_BIT = 1 << 31;
 
 export function branchOf(fences: readonly string[], children: readonly BlockTree[]): Branch {
   const first = fences[0] ?? "";
-  const last = fences.at(-1) ?? "";
-  let prefixLength = 0;
-  while (prefixLength < first.length && first[prefixLength] === last[prefixLength]) prefixLength++;
-  const parts = fences.map((fence) => abbreviate(fence, prefixLength));
-  return { fences, abbreviations: copyText(first.slice(0, prefixLength) + parts.join("")), children };
+  const prefix = copyText(first.slice(0, countShared(first, fences.at(-1) ?? "")));
+  return { prefix, abbreviations: fences.map((fence) => abbreviate(fence, prefix.length)), fences, children };
 }
 
 /** Returns the index of the child that has `key`, or would get it. */
 export function findChild(branch: Branch, key: string): number {
-  const { fences, abbreviations, children } = branch;
-  const prefixLength = prefixLengthOf(branch);
+  const { prefix, abbreviations } = branch;
   let low = 0;
-  let high = children.length - 1;
-  for (let at = 0; at < prefixLength; at++) {
-    const order = at < key.length ? key.charCodeAt(at) - abbreviations.charCodeAt(at) : -1;
+  let high = abbreviations.length;
+  for (let at = 0; at < prefix.length; at++) {
+    const order = at < key.length ? key.charCodeAt(at) - prefix.charCodeAt(at) : -1;
     if (order !== 0) return order < 0 ? low : high;
   }
+  const wanted = abbreviate(key, prefix.length);
   while (low < high) {
     const middle = (low + high) >> 1;
-    const offset = middle * ABBREVIATION_LENGTH;
-    let order = 0;
-    for (let at = prefixLength; order === 0 && at < prefixLength + ABBREVIATION_LENGTH; at++)
-      order = (at < key.length ? key.charCodeAt(at) : 0) - abbreviations.charCodeAt(offset + at);
-    if (order === 0 ? fences[middle]! <= key : order > 0) low = middle + 1;
+    const abbreviation = abbreviations[middle]!;
+    if (abbreviation === wanted ? branch.fences[middle]! <= key : abbreviation < wanted) low = middle + 1;
     else high = middle;
   }
   return low;
 }
 
-export function replaceChild({ fences, abbreviations, children }: Branch, index: number, child: BlockTree): Branch {
-  const copy = children.slice();
-  copy[index] = child;
-  return { fences, abbreviations, children: copy };
+export function replaceChild(branch: Branch, index: number, child: BlockTree): Branch {
+  const children = branch.children.slice();
+  children[index] = child;
+  return { prefix: branch.prefix, abbreviations: branch.abbreviations, fences: branch.fences, children };
 }
 
 /** It reads the other fences only if the new one lacks their prefix. */
 export function splitChild(branch: Branch, index: number, { left, fence, right }: Split): Branch {
+  const { prefix } = branch;
   const fences = branch.fences.toSpliced(index, 0, fence);
   const children = branch.children.toSpliced(index, 1, left, right);
-  const prefixLength = prefixLengthOf(branch);
-  if (!fence.startsWith(branch.abbreviations.slice(0, prefixLength))) return branchOf(fences, children);
-  return { fences, abbreviations: spliceAbbreviations(branch, index, 0, abbreviate(fence, prefixLength)), children };
+  if (!fence.startsWith(prefix)) return branchOf(fences, children);
+  const abbreviations = branch.abbreviations.toSpliced(index, 0, abbreviate(fence, prefix.length));
+  return { prefix, abbreviations, fences, children };
 }
 
 /** The branch must have another child. */
 export function removeChild(branch: Branch, index: number): Branch {
   const fenceIndex = Math.max(0, index - 1);
   return {
+    prefix: branch.prefix,
+    abbreviations: branch.abbreviations.toSpliced(fenceIndex, 1),
     fences: branch.fences.toSpliced(fenceIndex, 1),
-    abbreviations: spliceAbbreviations(branch, fenceIndex, 1, ""),
     children: branch.children.toSpliced(index, 1),
   };
 }
 
-/** It counts the fences by the children, because a search has to load those anyway. */
-function prefixLengthOf({ abbreviations, children }: Branch): number {
-  return abbreviations.length - (children.length - 1) * ABBREVIATION_LENGTH;
+export function halve({ fences, children }: Branch): Split {
+  const half = children.length >> 1;
+  const left = branchOf(fences.slice(0, half - 1), children.slice(0, half));
+  return new Split(left, fences[half - 1]!, branchOf(fences.slice(half), children.slice(half)));
 }
 
-function abbreviate(fence: string, prefixLength: number): string {
-  return fence.slice(prefixLength, prefixLength + ABBREVIATION_LENGTH).padEnd(ABBREVIATION_LENGTH, "\0");
+export function childAt(branch: Branch, index: number): BlockTree {
+  return branch.children[index]!;
 }
 
-function spliceAbbreviations(branch: Branch, index: number, removedCount: number, added: string): string {
-  const { abbreviations } = branch;
-  const start = prefixLengthOf(branch) + index * ABBREVIATION_LENGTH;
-  return joinText(
-    abbreviations.slice(0, start),
-    added,
-    abbreviations.slice(start + removedCount * ABBREVIATION_LENGTH),
-  );
+export function countChildren(branch: Branch): number {
+  return branch.children.length;
+}
+
+function abbreviate(key: string, prefixLength: number): number {
+  let bytes = 0;
+  for (let at = prefixLength; at < prefixLength + ABBREVIATION_LENGTH; at++)
+    bytes = (bytes << 8) | (at < key.length ? key.charCodeAt(at) : 0);
+  return bytes ^ SIGN_BIT;
 }

@@ -129,6 +129,10 @@ export function hasMaps(value: unknown): boolean {
   return isObject(value) && (Facts.of(value) & HAS_MAPS) !== 0;
 }
 
+export function isSealedMap(object: object): boolean {
+  return (Facts.of(object) & (WEIGHT_UNIT - 1)) === HAS_MAPS + 1;
+}
+
 export function isSealed(object: object): boolean {
   return Facts.of(object) !== 0;
 }

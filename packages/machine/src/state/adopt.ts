@@ -35,12 +35,19 @@ export function adopt<T>(value: T, replacements?: ObjectMap<object | null>, hasV
   return value;
 }
 
+/** An object whose parts are being visited. */
+interface Level {
+  readonly object: object;
+  /** The index of its current part. */
+  index: number;
+  readonly depth: number;
+  readonly above: Level | null;
+}
+
 class Adoption {
   /** Null while the parts of the object are being visited. */
   readonly #replacements: ObjectMap<object | null>;
-  /** The objects that are being visited, and the index of the current part of each. */
-  readonly #parents: object[] = [];
-  readonly #indexes: number[] = [];
+  #level: Level | null = null;
   readonly #hasViews: boolean;
 
   constructor(replacements: ObjectMap<object | null>, hasViews: boolean) {
@@ -62,13 +69,18 @@ class Adoption {
   }
 
   #requireDepth(levels: number): void {
-    if (this.#parents.length + levels > VALUE_DEPTH_MAX) this.#refuse(`more than ${VALUE_DEPTH_MAX} levels`);
+    if ((this.#level?.depth ?? 0) + levels > VALUE_DEPTH_MAX) this.#refuse(`more than ${VALUE_DEPTH_MAX} levels`);
+  }
+
+  #enter(object: object): Level {
+    const above = this.#level;
+    return (this.#level = { object, index: 0, depth: (above?.depth ?? 0) + 1, above });
   }
 
   #applyEdit(edit: ChunkedEdit): object {
-    const level = this.#parents.push(edit.writes) - 1;
+    const level = this.#enter(edit.writes);
     const edited = edit.apply(partsOf(edit.writes).map((part, index) => this.#visitPart(part, level, index)));
-    this.#parents.pop();
+    this.#level = level.above;
     // The container may have moved to a deeper place.
     this.#requireDepth(levelsOf(edited));
     this.#replacements.add(edit, edited);
@@ -82,20 +94,20 @@ class Adoption {
       return map;
     }
     this.#refuse(flawOfObject(object));
-    const place = this.#replacements.add(object, null);
-    const level = this.#parents.push(object) - 1;
+    const entry = this.#replacements.add(object, null);
+    const level = this.#enter(object);
     const isPlain = Object.getPrototypeOf(object) === Object.prototype;
     const copy = isPlain ? this.#copyFields(object as Record<string, unknown>, level) : this.#copyParts(object, level);
-    this.#parents.pop();
-    this.#replacements.values[place] = copy;
+    this.#level = level.above;
+    entry.value = copy;
     return copy;
   }
 
-  #copyFields(object: Record<string, unknown>, level: number): object {
+  #copyFields(object: Record<string, unknown>, level: Level): object {
     const keys = Object.keys(object);
     // First, so that no getter runs.
     for (let index = 0; index < keys.length; index++) {
-      this.#indexes[level] = index;
+      level.index = index;
       this.#refuse(flawOfProperty(object, keys[index]!));
     }
     const copy: Record<string, unknown> = {};
@@ -107,15 +119,15 @@ class Adoption {
     return seal(copy, parts);
   }
 
-  #copyParts(object: object, level: number): object {
+  #copyParts(object: object, level: Level): object {
     const parts = partsOf(object);
     for (let index = 0; index < parts.length; index++) parts[index] = this.#visitPart(parts[index], level, index);
     const isFloats = object instanceof Float32Array || object instanceof Float64Array;
     return seal(withParts(isFloats ? unifyNans(object) : object, parts), parts);
   }
 
-  #visitPart(part: unknown, level: number, index: number): unknown {
-    this.#indexes[level] = index;
+  #visitPart(part: unknown, level: Level, index: number): unknown {
+    level.index = index;
     if (isObject(part)) return this.visit(part);
     this.#refuse(flawOfPrimitive(part));
     return part;
@@ -123,9 +135,9 @@ class Adoption {
 
   #refuse(flaw: string | null): void {
     if (flaw === null) return;
-    throw cannotEncode(
-      this.#parents.map((parent, level) => keyOfPart(parent, this.#indexes[level]!)),
-      flaw,
-    );
+    const path: unknown[] = [];
+    for (let level = this.#level; level !== null; level = level.above)
+      path.unshift(keyOfPart(level.object, level.index));
+    throw cannotEncode(path, flaw);
   }
 }

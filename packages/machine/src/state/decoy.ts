@@ -6,6 +6,7 @@ import {
   isDatePrototype,
   isObject,
   isPersistentMap,
+  isSealedMap,
   keyOfPart,
   mapOf,
   partsOf,
@@ -47,10 +48,9 @@ export class Decoy<State> {
 
   /** @throws TypeError if the function `name` has changed the copy. */
   requireUnchanged(name: string, root: string = "state"): void {
-    const { keys: originals, values: copies } = this.#copies;
-    for (let index = 0; index < copies.length; index++) {
-      const original = originals[index]!;
-      if (isUnchanged(copies[index]!, original)) continue;
+    for (let entry = this.#copies.first; entry !== null; entry = entry.next) {
+      const original = entry.key;
+      if (isUnchanged(entry.value, original)) continue;
       const place = root + describePath(this.#pathTo(original));
       throw new TypeError(`"${name}" changed ${place} in place. A state is read-only: copy it, and change the copy.`);
     }
@@ -59,6 +59,8 @@ export class Decoy<State> {
   #copy(value: unknown): unknown {
     if (!isObject(value)) return value;
     if (this.#copied !== "all" && !hasBytes(value)) return this.#copied === "bytes" ? value : viewOf(value);
+    // A map refuses changes by itself.
+    if (this.#handOut === null && isSealedMap(value)) return value;
     const known = this.#copies.get(value);
     if (known !== undefined) return known.object;
     const isPlain = Object.getPrototypeOf(value) === Object.prototype;
@@ -71,19 +73,14 @@ export class Decoy<State> {
   #copyFields(original: Record<string, unknown>): Copy {
     const keys = Object.keys(original);
     const object: Record<string, unknown> = {};
-    const parts = new Array<unknown>(keys.length);
-    for (let index = 0; index < keys.length; index++) {
-      const key = keys[index]!;
-      object[key] = parts[index] = this.#copy(original[key]);
-    }
+    const parts = Object.values(original);
+    for (let index = 0; index < keys.length; index++) object[keys[index]!] = parts[index] = this.#copy(parts[index]);
     return { object, keys, parts };
   }
 
   #copyParts(original: object): Copy {
-    if (isPersistentMap(original)) {
-      const object = this.#handOut === null ? original : mapOf(contentsOf(original), this.#handOut);
-      return { object, keys: null, parts: [] };
-    }
+    if (isPersistentMap(original))
+      return { object: mapOf(contentsOf(original), this.#handOut!), keys: null, parts: [] };
     const parts = partsOf(original);
     for (let index = 0; index < parts.length; index++) parts[index] = this.#copy(parts[index]);
     return { object: withParts(original, parts.slice()), keys: null, parts };
@@ -93,7 +90,8 @@ export class Decoy<State> {
     const path: unknown[] = [];
     let child = original;
     // Parts were copied before the objects that contain them.
-    for (const parent of this.#copies.keys) {
+    for (let entry = this.#copies.first; entry !== null; entry = entry.next) {
+      const parent = entry.key;
       const index = partsOf(parent).indexOf(child);
       if (index < 0) continue;
       path.unshift(keyOfPart(parent, index));

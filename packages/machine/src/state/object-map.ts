@@ -1,26 +1,40 @@
-/** Up to this many keys are searched in a list. */
+/** Up to this many keys are searched in the list. */
 const LIST_LENGTH_MAX = 24;
 
+export interface ObjectEntry<Value> {
+  readonly key: object;
+  value: Value;
+  next: ObjectEntry<Value> | null;
+}
+
 /**
- * A map by object identity, in order of insertion. It lives for one step and usually has a few keys.
- * Searching them takes less time than giving new objects a hash.
+ * A map by object identity, in order of insertion. It lives for one step and usually has a few keys. Searching them takes less
+ * time than giving new objects a hash. They form a linked list, because the first `push` to an array allocates 17 slots.
  */
 export class ObjectMap<Value> {
-  readonly keys: object[] = [];
-  readonly values: Value[] = [];
-  #indexes: Map<object, number> | null = null;
+  first: ObjectEntry<Value> | null = null;
+  #last: ObjectEntry<Value> | null = null;
+  #size = 0;
+  #index: Map<object, ObjectEntry<Value>> | null = null;
 
   get(key: object): Value | undefined {
-    const index = this.#indexes === null ? this.keys.indexOf(key) : (this.#indexes.get(key) ?? -1);
-    return index < 0 ? undefined : this.values[index];
+    if (this.#index !== null) return this.#index.get(key)?.value;
+    for (let entry = this.first; entry !== null; entry = entry.next) if (entry.key === key) return entry.value;
+    return undefined;
   }
 
-  /** Adds a key that the map does not have. Returns its index. */
-  add(key: object, value: Value): number {
-    const index = this.keys.push(key) - 1;
-    this.values.push(value);
-    if (this.#indexes !== null) this.#indexes.set(key, index);
-    else if (index === LIST_LENGTH_MAX) this.#indexes = new Map(this.keys.map((each, place) => [each, place]));
-    return index;
+  /** Adds a key that the map does not have. */
+  add(key: object, value: Value): ObjectEntry<Value> {
+    const added: ObjectEntry<Value> = { key, value, next: null };
+    if (this.#last === null) this.first = added;
+    else this.#last.next = added;
+    this.#last = added;
+    if (this.#index !== null) this.#index.set(key, added);
+    else if (++this.#size > LIST_LENGTH_MAX) {
+      const index = new Map<object, ObjectEntry<Value>>();
+      for (let entry = this.first; entry !== null; entry = entry.next) index.set(entry.key, entry);
+      this.#index = index;
+    }
+    return added;
   }
 }

@@ -4,8 +4,8 @@ import {
   hasBytes,
   hasChunks,
   isObject,
-  isPersistentMap,
   isSealed,
+  isSealedMap,
   type KnownContainers,
   prepareMap,
   type PrepareMap,
@@ -106,7 +106,7 @@ class SealedLoan<State> implements Loan<State> {
     if (isObject(sealed) && guard === "views") {
       // The values of maps guard themselves.
       if (isLightBesideMaps(sealed, DECOY_WEIGHT_MAX)) {
-        if (!isPersistentMap(sealed)) this.#decoy = new Decoy(sealed, "all");
+        if (!isSealedMap(sealed)) this.#decoy = new Decoy(sealed, "all");
       } else {
         this.#hasViews = true;
         if (hasBytes(sealed)) this.#decoy = new Decoy(sealed, "bytes-and-views");
