@@ -170,6 +170,7 @@ testModel("a call to a machine with an idempotency key ends as the first one did
       ],
     },
   },
+  limits: { "keys.pageBytes": [1, 100], "keys.pagesMax": [1, 3] },
   cluster: { machines: [account, accounts] },
   targets: NAMES.slice(1).map((name) => ({ machine: "accounts", key: routingKeyOfRoom(name) })),
   agesMs: [5_000_000, 100],

@@ -17,6 +17,17 @@ function levelsOf(dataBytes: number, amounts: readonly number[]): string {
   return levels.join(" ");
 }
 
+test("the pages of idempotency keys count against the heap, unless memoryBytesMax is set", () => {
+  const live = { heapBytes: 10, externalBytes: 70 };
+  const meter = { heapBytesMax: 100, machineBytes: 1e6, read: () => ({ live, present: live }), requestCollection() {} };
+  const levels = [0, 1_000].map((memoryBytesMax) => {
+    const guard = new MemoryGuard(meter as never, memoryBytesMax, [], assert.ok, () => live.externalBytes);
+    guard.check(0);
+    return guard.level;
+  });
+  assert.deepEqual(levels, ["full", "ok"]);
+});
+
 test("a node with much data ignores a peak of memory, unless it lasts or is very high", () => {
   assert.equal(levelsOf(10, [40, 85, 85, 40]), "ok ok ok ok");
   assert.equal(levelsOf(10, [40, 85, 85, 85, 85, 85, 40]), "ok ok ok ok ok full ok");

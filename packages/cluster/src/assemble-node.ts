@@ -1,6 +1,14 @@
 import type { QuorateError } from "@quorate/base";
 import type { ReplicaReport } from "@quorate/client";
-import { createHost, type Host, initialMembers, random48Bits, type Replica, type ReplicaOptions } from "@quorate/log";
+import {
+  createHost,
+  type GroupReplica,
+  type Host,
+  initialMembers,
+  random48Bits,
+  type Replica,
+  type ReplicaOptions,
+} from "@quorate/log";
 import type { MachineFault } from "@quorate/machine";
 import { type ClientPort, createClientPort, dialInProcess, type ServedReplica } from "@quorate/net";
 import { startStep } from "@quorate/placement";
@@ -166,6 +174,11 @@ export class AssembledNode {
   /** The replica of the main group; `null` while the node starts, and once it stops. */
   get replica(): Replica | null {
     return this.#replica;
+  }
+
+  /** See `Composite.weighKeyPages`. Only the main group has machines without rooms. */
+  get keyPageBytes(): number {
+    return (this.#replica as GroupReplica | null)?.keyPageBytes ?? 0;
   }
 
   /**
@@ -373,6 +386,7 @@ export class AssembledNode {
     const { runs } = this;
     return new GroupMachines({
       ...this.#options,
+      seed: this.#options.hashSeed ?? random48Bits(this.#options.seed, "idempotency keys"),
       tracer: this.#slowMachines.tracer,
       leadsMainGroup: () => this.#replica !== null && this.#replica.state().openBallot !== 0,
       onEffects: (group) => this.effects.wake(group),

@@ -22,6 +22,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly seed: number;
   /** Another such number, for ids that other clients see: they must not learn `seed`. Simulations leave it out. */
   readonly idSeed?: number;
+  /** A third one, for `ComposeOptions.seed`, because ids that derive from the others can reveal them. Simulations leave it out. */
+  readonly hashSeed?: number;
   readonly cluster: string;
   readonly id: number;
   /** The id of the process, for the status. */

@@ -190,6 +190,7 @@ export {
   type FirstCall,
   type FirstCalls,
   idempotentAddress,
+  type IdempotentCall,
   isIdempotentAddress,
   KEYS_KEPT_MS,
   plainCommandOf,

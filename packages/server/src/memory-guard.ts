@@ -46,6 +46,7 @@ export class MemoryGuard {
   readonly #memoryBytesMax: number;
   readonly #keyed: readonly (readonly [machine: string, memory: KeyMemory])[];
   readonly #emit: (event: NodeEvent) => void;
+  readonly #weighKeyPages: () => number;
   /** The host's estimate for its rooms and keyspaces: the last one, and that at the last full garbage collection. */
   #dataBytes = 0;
   #collectedDataBytes = 0;
@@ -53,7 +54,7 @@ export class MemoryGuard {
   #recentDataMs = -Infinity;
   /** The results of the last checks, without those that a later one has undercut. So the first is the lowest. */
   readonly #recent: { readonly atMs: number; readonly share: number }[] = [];
-  /** The size of the idle keys at the last check. */
+  /** The size of the idle keys and of the idempotency keys at the last check. */
   #keyBytes = 0;
   /** When the meter knows which buffers have survived the last full garbage collection. */
   #sweptMs = -Infinity;
@@ -64,12 +65,16 @@ export class MemoryGuard {
   /** Whether the node must not rest after the next check. */
   #isActive = false;
 
-  /** @param memoryBytesMax - see `MemoryLimits`. */
+  /**
+   * @param memoryBytesMax - see `MemoryLimits`.
+   * @param weighKeyPages - see `Composite.weighKeyPages`.
+   */
   constructor(
     meter: MemoryMeter,
     memoryBytesMax: number,
     machines: readonly { readonly name: string; readonly keyMemory?: KeyMemory }[],
     emit: (event: NodeEvent) => void,
+    weighKeyPages: () => number = () => 0,
   ) {
     this.#meter = meter;
     this.#memoryBytesMax = memoryBytesMax;
@@ -77,6 +82,7 @@ export class MemoryGuard {
       keyMemory === undefined ? [] : [[name, keyMemory] as const],
     );
     this.#emit = emit;
+    this.#weighKeyPages = weighKeyPages;
     this.use = this.#findTightestUse(meter.read().live);
   }
 
@@ -198,14 +204,14 @@ export class MemoryGuard {
   }
 
   #countKeyBytes(): number {
-    return this.#keyed.reduce((sum, [, memory]) => sum + memory.encodedBytes, 0);
+    return this.#keyed.reduce((sum, [, memory]) => sum + memory.encodedBytes, this.#weighKeyPages());
   }
 
   #findTightestUse({ heapBytes, externalBytes }: MemorySample): MemoryUse {
     const { heapBytesMax, machineBytes } = this.#meter;
     const isChosen = this.#memoryBytesMax > 0;
-    // Idle keys are outside of the heap. But the machine may be shared, so without `memoryBytesMax`,
-    // the size of the heap is all that says how much this process may take.
+    // Idle keys and idempotency keys are outside of the heap. But the machine may be shared, so without
+    // `memoryBytesMax`, the size of the heap is all that says how much this process may take.
     const keyBytes = isChosen ? 0 : this.#countKeyBytes();
     const heap: MemoryUse = { usedBytes: heapBytes + keyBytes, limitBytes: heapBytesMax, limit: "heap" };
     const usedBytes = heapBytes + externalBytes;

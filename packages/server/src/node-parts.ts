@@ -207,7 +207,8 @@ export class NodeParts {
   #guardMemory(): void {
     const { memoryBytesMax } = this.#settings.limits;
     const emit = this.#observation.emit.bind(this.#observation);
-    this.#memory = new MemoryGuard(createMemoryMeter(), memoryBytesMax, this.#options.machines ?? [], emit);
+    const { machines = [] } = this.#options;
+    this.#memory = new MemoryGuard(createMemoryMeter(), memoryBytesMax, machines, emit, () => this.#node.keyPageBytes);
     this.#stopMemoryChecks = this.#memory.start(this.#clock);
     this.#observation.disk.onWrite = this.#memory.wake.bind(this.#memory);
   }
@@ -302,6 +303,7 @@ export class NodeParts {
       clock: this.#clock,
       seed: this.#seed,
       idSeed: randomSeed(),
+      hashSeed: randomSeed(),
       cluster,
       id,
       pid: process.pid,

@@ -32,6 +32,8 @@ export interface GroupMachinesOptions {
   readonly sessionLimits?: ComposeOptions["limits"];
   readonly skippedRequests: readonly RequestId[];
   readonly tracer?: CallTracer | undefined;
+  /** See `ComposeOptions.seed`. Tools that serve no clients need none. */
+  readonly seed?: number;
   /** Called when a machine threw an error. */
   readonly onFault: (group: number, fault: MachineFault) => void;
   /** See `ComposeOptions.onUnfinished`. */
@@ -104,7 +106,7 @@ export class GroupMachines {
     definitions: readonly MachineDefinition<Shape>[],
     onlyIfPresent: NonNullable<ComposeOptions["onlyIfPresent"]>,
   ): Composite {
-    const { skippedRequests, sessionLimits = {}, onFault, machines, tracer } = this.#options;
+    const { skippedRequests, sessionLimits = {}, onFault, machines, tracer, seed = 0 } = this.#options;
     // The machines for dates and effects join a log only if the application needs them.
     const unneeded = [
       ...(needsDate(group, machines) ? [] : [DATE_MACHINE]),
@@ -112,6 +114,7 @@ export class GroupMachines {
     ];
     return compose(definitions, {
       group,
+      seed,
       limits: sessionLimits,
       skippedRequests,
       onFault: (fault) => onFault(group, fault),

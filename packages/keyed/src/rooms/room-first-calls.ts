@@ -3,7 +3,7 @@
  *
  * Invariant: such a row has `RESULT_VERSION`. So it is never outdated, and no code of the reducer gets it.
  */
-import { type At, type FirstCall, type FirstCalls, SEALED_STATES } from "@quorate/machine";
+import { type At, type FirstCall, type FirstCalls, type IdempotentCall, SEALED_STATES } from "@quorate/machine";
 import { RESULT_VERSION } from "./hidden-rows.ts";
 import type { KeyStates } from "./key-states.ts";
 import { REDUCER_RESULTS, type ResultUsage, type StoredResult } from "./result-rows.ts";
@@ -20,7 +20,7 @@ export class RoomFirstCalls<State> implements FirstCalls {
     this.#states = states;
   }
 
-  find(room: string, key: string): FirstCall | undefined {
+  find(room: string, { key }: IdempotentCall): FirstCall | undefined {
     const call = nameCall(room, key);
     for (const rowKey of REDUCER_RESULTS.resultKeysOf(REDUCER_RESULTS.keysOf(room, call)[0])) {
       const stored = this.#read(this.#states.get(rowKey)) as StoredResult | undefined;
@@ -29,7 +29,7 @@ export class RoomFirstCalls<State> implements FirstCalls {
     return undefined;
   }
 
-  add(room: string, key: string, first: FirstCall, { logTimeMs, revision }: At): void {
+  add(room: string, { key, checksum }: IdempotentCall, outcome: Uint8Array, { logTimeMs, revision }: At): void {
     const states = this.#states;
     const call = nameCall(room, key);
     const rowKeys = REDUCER_RESULTS.keysOf(room, call);
@@ -37,7 +37,7 @@ export class RoomFirstCalls<State> implements FirstCalls {
     const usage = (this.#read(usageRow) ?? []) as ResultUsage;
     // A row that has moved keeps its clock, as a room does.
     const clockOf = (row: StoredKey<State> | undefined): number => logTimeMs + (row?.extras.clockOffsetMs ?? 0);
-    for (const row of REDUCER_RESULTS.store(rowKeys, [call, ...first], usage, clockOf(usageRow))) {
+    for (const row of REDUCER_RESULTS.store(rowKeys, [call, checksum, outcome], usage, clockOf(usageRow))) {
       const before = row.key === rowKeys[1] ? usageRow : states.get(row.key);
       const [dueMs, extras] = [clockOf(before) + row.ttlMs, before?.extras ?? NO_EXTRAS];
       const state = SEALED_STATES.keep(row.state) as State;

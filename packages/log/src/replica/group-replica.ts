@@ -114,6 +114,11 @@ export class GroupReplica implements Replica {
     return this.#refusal === null ? (this.#parts.applier.composite.listHistories?.() ?? []) : [];
   }
 
+  /** See `Composite.weighKeyPages`. */
+  get keyPageBytes(): number {
+    return this.#parts.applier.composite.weighKeyPages?.() ?? 0;
+  }
+
   get leadsOverdrawnPeer(): boolean {
     return this.isServing && this.#parts.fullDisk.hasOverdrawnPeer(this.members) && this.state().role === "leader";
   }

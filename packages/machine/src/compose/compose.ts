@@ -93,6 +93,7 @@ export function compose(definitions: readonly MachineDefinition<Shape>[], option
     definitions,
     new SessionTable(sessionLimits(options.limits ?? {})),
     options.group,
+    options.seed,
   );
   machines.tracer = options.tracer ?? null;
   machines.checkInitialStates();
@@ -338,6 +339,10 @@ class ComposedMachine implements Composite {
     return all.reduce((sum, { machine }) => sum + (machine.weightInBytes ?? 0), firstCalls.bytes);
   }
 
+  weighKeyPages(): number {
+    return this.#activeMachines.firstCalls.bufferBytes;
+  }
+
   listHistories(): readonly MachineHistory[] {
     return this.#activeMachines.all.flatMap(({ definition: { name, codecs }, machine, account }) => {
       if (account?.stop) return [];
@@ -434,7 +439,8 @@ class ComposedMachine implements Composite {
   restoreOver(files: RowFiles | null): Restore<Composite> {
     const definitions = this.#definitions;
     const settings = this.#settings;
-    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);
+    const { group, seed } = settings;
+    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), group, seed);
     const oldLog = this.#createOldLog(machines.table);
     machines.tracer = settings.tracer;
     return compositeRestore(machines, oldLog, (position, tableCount) => {

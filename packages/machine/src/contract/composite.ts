@@ -111,6 +111,8 @@ export interface Composite {
   countImportedValues?(request: RequestId, machine: string, command: Uint8Array): number;
   /** Returns the rough size of the states of all reducers without rooms, and of the keys of `kv`, in bytes. */
   weighReducers?(): number;
+  /** Returns the memory that idempotency keys take outside of the heap, with their index, in bytes. */
+  weighKeyPages?(): number;
   listHistories?(): readonly MachineHistory[];
   /** Returns the earliest log time at which something expires; Infinity if nothing will expire. */
   dueMs(): number;

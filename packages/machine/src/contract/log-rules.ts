@@ -106,6 +106,8 @@ const LOG_RULES = {
    * guarded, also in hand-written machines.
    */
   fixesSurroundings: { since: 12 },
+  /** New generations of idempotency keys have append-only pages. A sorted generation takes no more keys (rule 70). */
+  appendsKeysToPages: { since: 12 },
 } as const;
 
 export const MAPS_LOG_VERSION: number = LOG_RULES.knowsMaps.since;

@@ -107,7 +107,7 @@ export class ActiveMachines implements MachineContext, LogServices {
   /** The tables whose rows are apart from the images of their machines, in the order of `all`. */
   readonly rowTables: RowTable[] = [];
   readonly table: SessionTable;
-  readonly firstCalls: FirstCallTable = new FirstCallTable();
+  readonly firstCalls: FirstCallTable;
   readonly stops: StopTable = new StopTable();
   readonly group: number;
   readonly resultBytesMax: number;
@@ -135,10 +135,16 @@ export class ActiveMachines implements MachineContext, LogServices {
   lockKeeper: LockKeeper | null = null;
   #positionOwner: PositionOwner | null = null;
 
-  constructor(definitions: readonly MachineDefinition<Shape>[], table: SessionTable, group: number = 1) {
+  constructor(
+    definitions: readonly MachineDefinition<Shape>[],
+    table: SessionTable,
+    group: number = 1,
+    seed: number = 0,
+  ) {
     this.group = group;
     this.versions = this.#versions;
     this.table = table;
+    this.firstCalls = new FirstCallTable(this, seed);
     this.resultBytesMax = table.limits.resultBytesMax;
     this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
     this.supported = [SESSION_SUPPORT, ...definitions.map(supportedBy)];

@@ -28,6 +28,11 @@ export interface ComposeOptions {
    */
   readonly group?: number;
   /**
+   * A random integer below 2^53 that clients do not know, and that may differ between replicas. Without it, a client
+   * can choose idempotency keys that collide in the hash index, which slows the log down. No result depends on it.
+   */
+  readonly seed?: number;
+  /**
    * Limits of the session table. Each has a default. They affect what the log does, so
    * they must be the same on every replica of the group, and must never change.
    */
@@ -68,6 +73,7 @@ export function checkComposeOptions(value: unknown): string {
   const { anything, callback, fields, listOf, options, text, wholeNumber } = argument;
   const rules: Record<keyof ComposeOptions, argument.ArgumentRule> = {
     group: wholeNumber(0),
+    seed: wholeNumber(0),
     limits: options(Object.fromEntries(Object.keys(SESSION_LIMITS).map((name) => [name, anything]))),
     onFault: callback,
     skippedRequests: listOf(fields({ session: wholeNumber(0), number: wholeNumber(0) })),
@@ -83,6 +89,7 @@ export function checkComposeOptions(value: unknown): string {
 /** The options of `compose` that are not about limits, with defaults filled in. */
 export interface ComposeSettings {
   readonly group: number;
+  readonly seed: number;
   readonly auditedOften: ReadonlySet<string>;
   readonly tracer: CallTracer | null;
   readonly onUnfinished: () => void;
@@ -100,6 +107,7 @@ export function composeSettings(options: ComposeOptions): ComposeSettings {
   const skipped = skippedRequests.filter((request) => (request.group ?? 1) === group);
   return {
     group,
+    seed: options.seed ?? 0,
     auditedOften: new Set(options.auditedOften),
     tracer: options.tracer ?? null,
     onUnfinished: options.onUnfinished ?? (() => undefined),

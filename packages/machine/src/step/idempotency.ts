@@ -59,17 +59,12 @@ function firstCallsOf({ definition, firstCalls }: ActiveMachine, room: string): 
 }
 
 /** Returns null if the key is new. */
-export function findRepeat(
-  step: Step,
-  active: ActiveMachine,
-  room: string,
-  [key, checksum]: IdempotentCall,
-): Settlement | null {
+export function findRepeat(step: Step, active: ActiveMachine, room: string, call: IdempotentCall): Settlement | null {
   const firstCalls = firstCallsOf(active, room);
   if (firstCalls === null) return step.refused("BAD_COMMAND", TAKES_NO_KEY);
-  const first = firstCalls.find(room, key, step.position.logTimeMs);
+  const first = firstCalls.find(room, call, step.position.logTimeMs);
   if (first === undefined) return null;
-  if (first[0] !== checksum) return step.refused("REFUSED", REUSED_KEY.machine);
+  if (first[0] !== call.checksum) return step.refused("REFUSED", REUSED_KEY.machine);
   const [error, hasRevision, bytes] = outcomeCodec.decode(first[1]);
   // The first revision may be that of another group. A new one lets the caller's later reads see the first call.
   const revision = hasRevision ? ++step.position.revision : 0;
@@ -80,9 +75,9 @@ export function findRepeat(
 export function isKnownCall(active: ActiveMachine, bytes: Uint8Array, logTimeMs: number): boolean {
   const call = decodeIdempotentCall(bytes);
   if (call === null) return false;
-  const room = keyOfEncoded(active, call[2]);
+  const room = keyOfEncoded(active, call.command);
   try {
-    return firstCallsOf(active, room)?.find(room, call[0], logTimeMs) !== undefined;
+    return firstCallsOf(active, room)?.find(room, call, logTimeMs) !== undefined;
   } catch (error) {
     // Its row is on the way from the disk.
     if (error === ROWS_MISSING) return false;
@@ -95,10 +90,10 @@ export function remember(
   step: Step,
   active: ActiveMachine,
   room: string,
-  [key, checksum]: IdempotentCall,
+  call: IdempotentCall,
   ending: Uint8Array | Verdict,
   { error, revision, bytes }: Settlement,
 ): void {
   if ("kind" in ending && !IS_FINAL[ending.kind]) return;
-  active.firstCalls!.add(room, key, [checksum, outcomeCodec.encode([error, revision > 0, bytes])], step.at(active));
+  active.firstCalls!.add(room, call, outcomeCodec.encode([error, revision > 0, bytes]), step.at(active));
 }

@@ -36,7 +36,7 @@ function prefetchIdempotent(active: ActiveMachine | undefined, bytes: Uint8Array
   const rows = active?.shardable?.rows;
   const call = rows === undefined ? null : decodeIdempotentCall(bytes);
   if (call === null) return;
-  const [key, , command] = call;
+  const { key, command } = call;
   rows!.prefetchCommand(command);
   active!.firstCalls?.prefetch?.(keyOfEncoded(active!, command), key);
 }

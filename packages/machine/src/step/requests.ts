@@ -61,7 +61,7 @@ function applyToMachine(step: Step, session: Session, { request, machine, comman
   if (!hasKey) return applyCommand(step, active, request, command);
   const call = decodeIdempotentCall(command);
   if (call === null) return step.refused("BAD_COMMAND", "its address announces an idempotency key, but it has none");
-  return applyCommand(step, active, request, call[2], request.session, call);
+  return applyCommand(step, active, request, call.command, request.session, call);
 }
 
 /** Frees the results of these sessions. Stored entries of old logs also end them at once, despite their leases. */

@@ -157,6 +157,10 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.weighReducers?.() ?? 0;
   }
 
+  weighKeyPages(): number {
+    return this.inner.weighKeyPages?.() ?? 0;
+  }
+
   listHistories(): readonly MachineHistory[] {
     return this.inner.listHistories?.() ?? [];
   }

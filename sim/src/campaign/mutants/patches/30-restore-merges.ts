@@ -8,8 +8,8 @@ export const restoreMerges: readonly Mutant[] = [
       {
         file: "packages/machine/src/compose/compose.ts",
         anchor:
-          "    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);\n",
-        replacement: `    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);
+          "    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), group, seed);\n",
+        replacement: `    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), group, seed);
     Object.assign(machines, { live: this.#activeMachines });
 `,
       },
