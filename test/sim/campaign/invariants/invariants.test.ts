@@ -60,6 +60,6 @@ for (const { id, before, broken, witness, machines, others = [] } of ALL_CASES) 
 test("every invariant of the log has a case in which it is broken", () => {
   const covered = [...new Set([...ALL_CASES.map(({ id }) => id as string), ...ELSEWHERE])].sort();
   const ids = Object.keys(INVARIANTS);
-  // Those from E6 on belong to scenarios.
-  assert.deepEqual(covered, ids.slice(0, ids.indexOf("E6")).sort());
+  // Those from D11 on belong to scenarios.
+  assert.deepEqual(covered, ids.slice(0, ids.indexOf("D11")).sort());
 });
