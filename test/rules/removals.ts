@@ -12,8 +12,8 @@ import { LEASES } from "./leases.ts";
 import type { Removal } from "./removal.ts";
 import { REJOIN } from "./rejoin.ts";
 import { ROWS } from "./rows.ts";
-import { GROUPED_CALLS } from "./grouped-calls.ts";
 import { REVIEWS_OF_COMMANDS } from "./reviews.ts";
+import { RUNS } from "./runs.ts";
 import { SESSIONS } from "./sessions.ts";
 import { STANDBY } from "./standby.ts";
 import { THRIFT } from "./thrift.ts";
@@ -23,7 +23,7 @@ export const REMOVALS: readonly Removal[] = [
   ...ENGINE,
   ...SESSIONS,
   ...IDEMPOTENCY,
-  ...GROUPED_CALLS,
+  ...RUNS,
   ...IDLE_GROUPS,
   ...FAULTY_MACHINES,
   ...ROWS,

@@ -420,7 +420,13 @@ export class AssembledNode {
 
   #serve(replica: Replica): ServedReplica {
     const served = this.#options.hooks.serve(replica);
-    return this.#parts.reduceRight((inner, part) => part.serve?.(replica, inner) ?? inner, served);
+    return this.#parts.reduceRight((inner, part) => {
+      const outer = part.serve?.(replica, inner) ?? inner;
+      const skipsPart =
+        outer.submit !== inner.submit && outer.submitRun !== undefined && outer.submitRun === inner.submitRun;
+      if (skipsPart) throw new Error("runs would pass a part of the node that sees all other commands");
+      return outer;
+    }, served);
   }
 
   #completeOptions(options: ReplicaOptions): ReplicaOptions {

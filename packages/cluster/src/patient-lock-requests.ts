@@ -15,10 +15,11 @@
 import { type Clock, type QueuedRequestId, QuorateError } from "@quorate/base";
 import { LOCK_MACHINE, lockMachine, type LockResult, type Want } from "@quorate/lock";
 import type { Done } from "@quorate/log";
-import { findWorkPhase, type Reply } from "@quorate/machine";
+import { type BatchCommand, findWorkPhase, machineNameOf, type Reply } from "@quorate/machine";
 import type { ServedReplica, ServedWatcher } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { NodePart } from "./runtime/node-context.ts";
+import { passingRuns } from "./runtime/passing-runs.ts";
 
 const DEFER_MS = 5;
 /** Well below the time after which a client pings a node whose reply is late. */
@@ -34,7 +35,7 @@ export function patientLockRequests(clock: Clock): NodePart {
     serve(replica, served): ServedReplica {
       if (replica.group !== MAIN_GROUP) return served;
       const requests = new PatientLockRequests(clock, served);
-      return { ...served, submit: requests.submit };
+      return { ...served, submit: requests.submit, submitRun: passingRuns(served, requests.passesRun) };
     },
   };
 }
@@ -66,6 +67,12 @@ class PatientLockRequests {
     }
     this.#submitDeferred();
     this.#served.submit(request, releasedTo, machine, command, answer);
+  };
+
+  /** No call of a run is patient. But while a request is awaited, a call may release its lock. */
+  readonly passesRun = ({ machine }: BatchCommand): boolean => {
+    this.#submitDeferred();
+    return this.#awaitedCounts.size === 0 || machineNameOf(machine) !== LOCK_MACHINE;
   };
 
   /** The next holder's reply is on the critical path of a hand-over, and that of the `release` is not. */

@@ -29,6 +29,7 @@ export { random48Bits } from "./host/keyed-random.ts";
 export { RULING_STATES } from "./transport/fault-messages.ts";
 export { FIRST_TIMELINE, isSameTimeline } from "./host/timeline.ts";
 export type { HistoryPage } from "./replica/apply/command-history.ts";
+export type { RunDone } from "./replica/requests/pending-run.ts";
 export type { GroupReplica } from "./replica/group-replica.ts";
 export type { Inspector } from "./replica/inspector.ts";
 export { isRejoinStep } from "./errors.ts";

@@ -106,6 +106,21 @@ export class NodeReplicas {
           done,
         });
       },
+      submitRun: (calls, done) => {
+        const arrivals = calls.map(({ request, machine, command }) => ({
+          ...request,
+          group,
+          step: nameCommand(machine, command),
+        }));
+        const isTrapped = arrivals.some((arrived) => cluster.stepTraps.awaits(arrived));
+        if (isTrapped || served.submitRun?.(calls, done) !== true) return false;
+        for (const { request, machine, command } of calls)
+          cluster.observer.requestSent(id, request.session, request.number, machine, command, group);
+        if (this.openBallotIn(group) === 0) return true;
+        cluster.stepTraps.notePassed(arrivals);
+        for (const { step } of arrivals) if (isStep(step)) cluster.reached(this.#node, step, group);
+        return true;
+      },
     };
   }
 }
@@ -118,6 +133,7 @@ export class NodeReplicas {
 export function servedOf(replica: Replica, readsAreStale: boolean): ServedReplica {
   return {
     submit: (...request) => replica.submit(...request),
+    submitRun: (calls, done) => replica.submitRun(calls, done),
     read: (level, ...query) => replica.read(readsAreStale ? "stale" : level, ...query),
     watch: (...request) => replica.watch(...request),
     snapshot: (...part) => replica.snapshot(...part),

@@ -103,13 +103,22 @@ export class StepTraps {
 
   /** Returns what must happen to a command instead of its submission; undefined if no trap waits for it. */
   take(command: Command): Trap["hit"] | undefined {
-    if (command.session !== 0) this.latest.set(command.step, command).set("", command);
+    this.notePassed([command]);
     for (const trap of this.#traps) {
       if (!trap.matches(command)) continue;
       if (--trap.left === 0) this.#traps.delete(trap);
       return trap.hit;
     }
     return undefined;
+  }
+
+  /** Whether `take` would return a trap. */
+  awaits(command: Command): boolean {
+    return this.#traps.values().some((trap) => trap.matches(command));
+  }
+
+  notePassed(commands: readonly Command[]): void {
+    for (const command of commands) if (command.session !== 0) this.latest.set(command.step, command).set("", command);
   }
 
   /** Lets `hit` handle the next `left` commands that match. */

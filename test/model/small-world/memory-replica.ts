@@ -8,8 +8,8 @@
  */
 import assert from "node:assert/strict";
 import { type Clock, QuorateError, type RequestId } from "@quorate/base";
-import type { Done, LogLimits, Replica, ReplicaOptions, ReplicaState, ReplicaStatus } from "@quorate/log";
-import { findSettledNumber, type ReadLevel, type Reply, type Watcher } from "@quorate/machine";
+import type { Done, LogLimits, Replica, ReplicaOptions, ReplicaState, ReplicaStatus, RunDone } from "@quorate/log";
+import { type BatchCommand, findSettledNumber, type ReadLevel, type Reply, type Watcher } from "@quorate/machine";
 import { type MembershipEpoch, nodeOf, type Sender } from "@quorate/paxos";
 import { closed, noLeader, overloaded, requestRefused, tooLarge } from "../../../packages/log/src/errors.ts";
 import { Upgrades } from "../../../packages/log/src/replica/apply/upgrades.ts";
@@ -121,6 +121,17 @@ export class MemoryReplica implements Replica, Listener {
     if (refusal !== null) return this.#context.callbacks.refuse(done, refusal);
     this.#batcher.add(this.#requests.add(request, releasedTo, machine, command, done));
     this.#context.wake();
+  }
+
+  submitRun(calls: readonly BatchCommand[], done: RunDone): boolean {
+    if (this.#failure !== null || !this.#requests.areNew(calls) || !this.#batcher.gate.passesAtOnce(calls))
+      return false;
+    if (this.#batcher.waitingCount + calls.length > this.#context.limits.waitingCommandsMax) return false;
+    if (calls.some(({ request, machine, command }) => this.#findRefusal(request, machine, command) !== null))
+      return false;
+    this.#batcher.addRun(this.#requests.addRun(calls, done));
+    this.#context.wake();
+    return true;
   }
 
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void {

@@ -1,4 +1,12 @@
-import { type Clock, isLaterRefusal, type LeaseClock, nameRequest, QuorateError, type RequestId } from "@quorate/base";
+import {
+  type Clock,
+  describeRequest,
+  isLaterRefusal,
+  type LeaseClock,
+  nameRequest,
+  QuorateError,
+  type RequestId,
+} from "@quorate/base";
 import {
   type Caller,
   type CallOptions,
@@ -113,14 +121,14 @@ export class GroupClient implements Caller {
   }
 
   call(machine: string, command: Uint8Array, options: CallOptions = {}): Promise<Reply> {
-    const refusal = this.#findRefusal(`The call to "${machine}"`, machine, command);
+    const refusal = this.#findRefusal("call", machine, command);
     if (refusal !== null) return Promise.reject(refusal);
     this.#noteRequest();
     return this.#requests.ask({ kind: "call", machine, bytes: command }, options);
   }
 
   read(machine: string, query: Uint8Array, options: RevisionReadOptions = {}): Promise<Reply> {
-    const refusal = this.#findRefusal(`The read from "${machine}"`, machine, query);
+    const refusal = this.#findRefusal("read", machine, query);
     if (refusal !== null) return Promise.reject(refusal);
     this.#noteRequest();
     const { level = "linearizable", at = 0, [NEEDED_REVISION]: neededRevision = 0 } = options;
@@ -284,8 +292,9 @@ export class GroupClient implements Caller {
     this.#watches.handleClusterReplaced();
   }
 
-  #findRefusal(what: string, machine: string, bytes: Uint8Array): QuorateError | null {
-    return this.#isClosed ? closedError(what) : findSizeRefusal(what, machine, bytes, this.#limits);
+  #findRefusal(kind: "call" | "read", machine: string, bytes: Uint8Array): QuorateError | null {
+    if (this.#isClosed) return closedError(describeRequest(kind, machine));
+    return findSizeRefusal(kind, machine, bytes, this.#limits);
   }
 }
 

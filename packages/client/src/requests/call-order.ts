@@ -10,7 +10,7 @@
  * 4. Once these have ended too, the calls that the log has refused release their numbers. They return to the front of the
  *    queue, in their first order. Then new calls follow.
  *
- * A call that is given up counts as in flight until the log has settled it, because a copy of it may still be on its way.
+ * A `Run` counts as one call in flight. A call that is given up counts as in flight until the log has settled it, because a copy of it may still be on its way.
  *
  * Invariants:
  * - When a call is sent, each earlier one has ended, is ahead of it on the same route, or has a refusal in the log
@@ -78,7 +78,7 @@ export class CallOrder<Call extends OrderedCall> {
   }
 
   /** Returns false, and notes nothing, if the call would overtake an earlier one. */
-  noteSent(call: Call, link: Link): boolean {
+  noteSent(call: OrderedCall, link: Link): boolean {
     if (this.#inFlightCount > 0 && link !== this.#link) return false;
     if (call.stage === "to-retry") this.#retryCount -= 1;
     else if (this.#retryCount + this.#toRenumber.size > 0) return false;
@@ -88,6 +88,12 @@ export class CallOrder<Call extends OrderedCall> {
     this.#link = link;
     this.#session = call.session;
     return true;
+  }
+
+  /** Counts a call that was in flight as a part of a `Run`. */
+  noteDetached(call: Call): void {
+    call.stage = "in-flight";
+    this.#inFlightCount += 1;
   }
 
   /** Must be called if a request will be sent again under its number. */
@@ -141,11 +147,11 @@ export class CallOrder<Call extends OrderedCall> {
     this.#passedAt.set(call, Infinity);
   }
 
-  /** Must be called before `remove` for a call that has succeeded. */
-  noteApplied(call: Call, revision: number): void {
-    if (this.#passedAt.size === 0 || call.stage === null) return;
+  /** Must be called before `remove` for a counted call that has succeeded. */
+  noteApplied(serial: number, revision: number): void {
+    if (this.#passedAt.size === 0) return;
     for (const [passed, lowest] of this.#passedAt)
-      if (passed.serial < call.serial) this.#passedAt.set(passed, Math.min(lowest, revision));
+      if (passed.serial < serial) this.#passedAt.set(passed, Math.min(lowest, revision));
   }
 
   /** Whether a later call was applied before `call`, which was applied at `revision`. */

@@ -25,7 +25,7 @@ export class Deadlines<R extends Timed> {
   }
 
   /** Serial numbers must rise. Returns whether `nextMs` has changed. */
-  add({ serial, deadlineMs }: R): boolean {
+  add(serial: number, deadlineMs: number): boolean {
     this.#lastSerial = serial;
     if (deadlineMs >= this.nextMs) return false;
     this.nextMs = deadlineMs;

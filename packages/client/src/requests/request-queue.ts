@@ -139,9 +139,7 @@ export class RequestQueue<R extends Queued<R>> {
    * the end of the request.
    */
   join(request: R): boolean {
-    const flow = request.origin === undefined ? this.#plainFlow : this.#findFlow(request.origin.key);
-    flow.openCount += 1;
-    request.place = { queue: this, flow, waits: null, entry: null, isRepeated: false, ticket: null, flowTicket: null };
+    const { flow } = this.adopt(request, null);
     const mayPass = this.size === 0 && this.#window.hasRoom() && (flow.window === null || flow.window.hasRoom());
     if (request.work === "begins") this.#newWork.timeoutMs = request.timeoutMs;
     if (mayPass) {
@@ -150,6 +148,14 @@ export class RequestQueue<R extends Queued<R>> {
       this.#newWork.shedding.notePass(this.#window.isEmpty);
     }
     return mayPass;
+  }
+
+  /** Gives a request its place. `ticket` is the one that it has shared in a `Run`, if any. */
+  adopt(request: R, ticket: Ticket | null): Place<R> {
+    const flow = request.origin === undefined ? this.#plainFlow : this.#findFlow(request.origin.key);
+    flow.openCount += 1;
+    request.place = { queue: this, flow, waits: null, entry: null, isRepeated: false, ticket, flowTicket: null };
+    return request.place;
   }
 
   /** Lets a request wait behind the others of its origin, for the first time or again. */
@@ -261,8 +267,7 @@ export class RequestQueue<R extends Queued<R>> {
   }
 
   noteSent({ timeoutMs, content, work, place }: R, nowMs: number): void {
-    const allowanceMs =
-      timeoutMs === 0 ? ALLOWANCE_MS : Math.min(ALLOWANCE_MS, Math.max(ALLOWANCE_MS_MIN, timeoutMs / 3));
+    const allowanceMs = allowanceMsOf(timeoutMs);
     place!.ticket = this.#window.send(1, content.bytes.length, nowMs, allowanceMs);
     place!.flowTicket = place!.flow.window?.send(1, content.bytes.length, nowMs, allowanceMs) ?? null;
     place!.isRepeated = false;
@@ -270,11 +275,26 @@ export class RequestQueue<R extends Queued<R>> {
     if (work === "begins") this.#newWork.sentMs = nowMs;
   }
 
-  /** Like `noteSent`, for a request without an origin that shares the ticket of `other` (see `CallGroup`). */
-  noteSentWith({ content, place }: R, other: R): void {
-    const ticket = other.place!.ticket!;
+  /**
+   * Whether a new request may be sent at once under the ticket of a `Run`. An origin that has open requests outside of runs
+   * may be a busy one, so its own window must count the request.
+   */
+  mayShare(ticket: Ticket, timeoutMs: number, origin: Origin | undefined): boolean {
+    if (origin !== undefined && this.#flows.has(origin.key)) return false;
+    const isAlike = ticket.isCounted && ticket.allowanceMs === allowanceMsOf(timeoutMs);
+    return isAlike && this.size === 0 && this.#window.hasRoom();
+  }
+
+  /** Stands for `join` and `noteSent`. Call `returnTicket` or `adopt` at the end. */
+  share(
+    ticket: Ticket,
+    { content, startedMs, timeoutMs }: Pick<R, "content" | "startedMs" | "timeoutMs">,
+    work: R["work"],
+  ): void {
     this.#window.share(ticket, 1, content.bytes.length);
-    place!.ticket = ticket;
+    if (work !== "begins") return;
+    this.#newWork.timeoutMs = timeoutMs;
+    this.#newWork.flowedMs = this.#newWork.sentMs = startedMs;
   }
 
   /** Frees capacity, because the request has ended, or will wait again. */
@@ -282,10 +302,15 @@ export class RequestQueue<R extends Queued<R>> {
     const { ticket, flowTicket } = place;
     if (ticket === null) return;
     place.ticket = null;
+    if (flowTicket !== null) place.flow.window!.end(flowTicket, this.#clock.nowMs(), how);
+    this.returnTicket(ticket, how);
+  }
+
+  /** A shared ticket frees its capacity with its last holder. */
+  returnTicket(ticket: Ticket, how: TicketEnd): void {
     if (this.#window.leave(ticket)) return;
     const nowMs = this.#clock.nowMs();
     this.#window.end(ticket, nowMs, how);
-    if (flowTicket !== null) place.flow.window!.end(flowTicket, nowMs, how);
     if (how !== "answered") return;
     this.#answeredMs = nowMs;
     if (this.#probeCount > 0 && nowMs - ticket.sentMs <= this.#window.targetMs) this.#probeCount = 0;
@@ -322,4 +347,8 @@ export class RequestQueue<R extends Queued<R>> {
     }
     return flow;
   }
+}
+
+function allowanceMsOf(timeoutMs: number): number {
+  return timeoutMs === 0 ? ALLOWANCE_MS : Math.min(ALLOWANCE_MS, Math.max(ALLOWANCE_MS_MIN, timeoutMs / 3));
 }

@@ -138,6 +138,8 @@ export class Request implements ResponseHandler {
   /** Whether a stale read has been sent to a near replica (see `NearestReplica`), and still waits for that. */
   shortcut: "untried" | "taken" | "failed" = "untried";
   isUrgent = false;
+  /** Whether the node may pass the last copy on to the leader. */
+  passOn = false;
   isRelayedMainCall = false;
   /** See `CallFrame.isPatient`. */
   isPatient = false;
@@ -167,7 +169,7 @@ export class Request implements ResponseHandler {
     this.work = lane === "call" ? findWorkPhase(content.machine, content.bytes) : undefined;
     this.startedMs = nowMs;
     this.timeoutMs = timeoutMs;
-    this.deadlineMs = timeoutMs === 0 ? Infinity : nowMs + timeoutMs;
+    this.deadlineMs = deadlineOf(nowMs, timeoutMs);
     this.lane = lane;
     this.onEnd = onEnd;
   }
@@ -192,16 +194,26 @@ export class Request implements ResponseHandler {
    * @param mayPassOn - whether the replica at `link` may pass requests on to the leader.
    */
   send(link: Link, mayPassOn: boolean, minRevision: number): void {
-    this.link = link;
-    this.refusal = null;
-    const { lane, content } = this;
+    const { lane, content, session, number } = this;
     this.isUrgent =
-      lane === "urgent" || (lane === "session" && this.session !== null && isUrgent(content.machine, content.bytes));
+      lane === "urgent" || (lane === "session" && session !== null && isUrgent(content.machine, content.bytes));
     if (lane === "session") this.firstSent ??= this.#owner.leaseTime();
     // A read for one particular node must be answered by that node, so it is not passed on.
     const passOn = mayPassOn && lane !== "at-node";
-    this.isRelayedMainCall = passOn && content.kind === "call" && this.#owner.group === 1;
-    this.#frameId = link.ask((id) => this.#createFrame(id, passOn, minRevision), this);
+    this.noteSent(link, passOn, 0);
+    this.#frameId = link.ask((id) => {
+      const frame = createFrame(content, id, this.#owner.group, passOn, session, number, minRevision);
+      return this.isPatient ? { ...frame, isPatient: true } : frame;
+    }, this);
+  }
+
+  /** Notes that a copy waits for its reply at `link`. */
+  noteSent(link: Link, passOn: boolean, frameId: number): void {
+    this.link = link;
+    this.refusal = null;
+    this.passOn = passOn;
+    this.isRelayedMainCall = passOn && this.content.kind === "call" && this.#owner.group === 1;
+    this.#frameId = frameId;
   }
 
   /**
@@ -271,33 +283,44 @@ export class Request implements ResponseHandler {
     const { kind, machine } = this.content;
     return describeRequest(kind, isIdempotentAddress(machine) ? machineNameOf(machine) : machine, this.id);
   }
+}
 
-  #createFrame(id: number, passOn: boolean, minRevision: number): ClientFrame {
-    const { content } = this;
-    const { group } = this.#owner;
-    if (content.kind === "call") {
-      const call = {
-        kind: "call",
-        id,
-        group,
-        passOn,
-        session: this.session?.id ?? 0,
-        number: this.number,
-        releasedTo: this.session?.releasedTo ?? 0,
-        machine: content.machine,
-        command: content.bytes,
-      } as const;
-      return this.isPatient ? { ...call, isPatient: true } : call;
-    }
+/** A timeout of 0 means none. */
+export function deadlineOf(startedMs: number, timeoutMs: number): number {
+  return timeoutMs === 0 ? Infinity : startedMs + timeoutMs;
+}
+
+/** A call ignores `minRevision`, and a read `session` and `number`. */
+export function createFrame(
+  content: RequestContent,
+  id: number,
+  group: number,
+  passOn: boolean,
+  session: Session | null,
+  number: number,
+  minRevision: number,
+): ClientFrame {
+  if (content.kind === "call") {
     return {
-      kind: "read",
+      kind: "call",
       id,
       group,
       passOn,
-      level: content.level,
-      minRevision: content.level === "session" ? minRevision : 0,
+      session: session?.id ?? 0,
+      number,
+      releasedTo: session?.releasedTo ?? 0,
       machine: content.machine,
-      query: content.bytes,
+      command: content.bytes,
     };
   }
+  return {
+    kind: "read",
+    id,
+    group,
+    passOn,
+    level: content.level,
+    minRevision: content.level === "session" ? minRevision : 0,
+    machine: content.machine,
+    query: content.bytes,
+  };
 }

@@ -19,7 +19,8 @@
  * - `settle` (`DISK_FULL`): no node will take it, so the call ends as the log reports: with its reply, or with the refusal.
  * - `fail` (`SESSION_ENDED`): the refusal is its result. While there is doubt, the outcome is `unknown`.
  *
- * `Request.stage` is the separate record that `CallOrder` keeps of a call to the main group.
+ * `Request.stage` is the separate record that `CallOrder` keeps of a call to the main group. Under load, most calls
+ * and reads are in a `Run`. They are then `sent`, and become a `Request` only if they get anything but a reply.
  *
  * Invariants, besides those of `Request` and `CallOrder`:
  * - Only `#move` changes the state of a request, and the collections that mirror it.
@@ -27,14 +28,13 @@
  * - A violation fails the request with `ASSERTION`. It never throws into the user's process.
  */
 import { type Clock, type Code, IdMap, type LeaseTime, nameNodes, onAbort, QuorateError } from "@quorate/base";
-import { IS_PATIENT, isUrgent, type PatientCallOptions, type Reply } from "@quorate/machine";
+import { findWorkPhase, IS_PATIENT, isUrgent, type PatientCallOptions, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Link } from "../connections/link.ts";
 import { type NoAnswerReport, NO_REPORT } from "../connections/report.ts";
 import type { ClientLimits } from "../limits.ts";
 import { FINAL_CODES } from "../retry/final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
-import { CallGroup, mayBeGrouped } from "./call-group.ts";
 import { CallOrder } from "./call-order.ts";
 import { CongestionWindow } from "./congestion-window.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -43,6 +43,8 @@ import { type OptionsWithOrigin, ORIGIN } from "./origin.ts";
 import { RecentBytes, reduceBytes } from "./recent-bytes.ts";
 import {
   chooseResponder,
+  createFrame,
+  deadlineOf,
   type Lane,
   type OnEnd,
   Request,
@@ -52,6 +54,7 @@ import {
 } from "./request.ts";
 import { overloadError, refusalError, requestError, timeoutError } from "./request-errors.ts";
 import { RequestQueue } from "./request-queue.ts";
+import { Run, RunCall, type RunOwner } from "./run.ts";
 import type { Session } from "./session.ts";
 import type { Settlement } from "./settlement.ts";
 
@@ -100,7 +103,7 @@ export interface RequestsOptions {
   wakeAt(atMs: number): void;
 }
 
-export class Requests implements RequestOwner {
+export class Requests implements RequestOwner, RunOwner {
   readonly group: number;
   readonly #options: RequestsOptions;
   /** The requests, by their serial numbers. */
@@ -111,10 +114,13 @@ export class Requests implements RequestOwner {
     () => this.#options.wakeAt(0),
     (link) => this.#passesOn(link),
   );
-  /** The group that further calls of this turn may join. */
-  #openGroup: CallGroup | null = null;
+  /** The runs that have open calls. */
+  readonly #runs = new Set<Run>();
+  /** The runs that further calls and reads of this turn may join. */
+  #runOfCalls: Run | null = null;
+  #runOfReads: Run | null = null;
   #awaitsEndOfTurn = false;
-  /** The requests of the lane `call` in the state `sent`. */
+  /** The requests of the lane `call` in the state `sent`, and the open calls of runs. */
   #sentCalls = 0;
   /** How many results the log keeps. It limits new calls. */
   readonly #logWindow = new CongestionWindow();
@@ -175,7 +181,11 @@ export class Requests implements RequestOwner {
 
   /** Whether any request waits to be sent. */
   get isWaiting(): boolean {
-    return this.#pending.size > 0 || this.#callQueue.size > 0 || this.#queuedReads > 0;
+    return this.#waitingCount > 0;
+  }
+
+  get #waitingCount(): number {
+    return this.#pending.size + this.#callQueue.size + this.#queuedReads;
   }
 
   /**
@@ -192,10 +202,9 @@ export class Requests implements RequestOwner {
   /** Starts a call or read of the user. */
   ask(content: RequestContent, options: OptionsWithOrigin): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      this.#start(content, options, (error, reply) => {
-        if (error !== null) reject(error);
-        else resolve(reply!);
-      });
+      const run = content.kind === "call" ? this.#runOfCalls : this.#runOfReads;
+      if (run === null || !this.#sendInRun(run, content, options, resolve, reject))
+        this.#start(content, options, settling(resolve, reject));
     });
   }
 
@@ -242,17 +251,20 @@ export class Requests implements RequestOwner {
   /** Fails all calls and reads of the user. The capacity that they free is not used. */
   endAll(code: "CLOSED", why: string): void {
     this.#isClosed = true;
+    this.#detachAll();
     for (const request of this.#unfinished.values()) if (request.lane !== "session") this.#abandon(request, code, why);
   }
 
   /** Fails the calls of the user, whose session the client has given up. */
   endCalls(why: string): void {
+    this.#detachAll();
     for (const request of this.#unfinished.values())
       if (request.lane !== "session" && request.content.kind === "call") this.#abandon(request, "SESSION_ENDED", why);
   }
 
   /** Fails all requests, including session commands. */
   failAll(): void {
+    this.#detachAll();
     for (const request of this.#unfinished.values())
       this.#abandon(request, "CLOSED", "was cut off: the client is closed");
   }
@@ -281,17 +293,23 @@ export class Requests implements RequestOwner {
 
   answered(request: Request, link: Link, reply: Reply): void {
     if (request.shortcut === "taken" && this.#isTooOld(request, link, reply)) return this.lost(request);
-    const { calls, replicas, refusals } = this.#options.links;
-    if (chooseResponder(request.content) === "leader") calls.handleReply(link);
+    this.#noteAnswerFrom(link, request.content);
     // It may have waited for disk space, which counts as no refusal.
-    if (request.lane === "session") refusals.end(link);
-    replicas.handleAnswer(link);
+    if (request.lane === "session") this.#options.links.refusals.end(link);
     this.noteRevision(reply.revision);
-    if (request.lane === "call") {
-      this.#nodeWindow.notePassed(request.aheadCount);
-      this.#logWindow.notePassed(request.aheadCount);
-    }
+    if (request.lane === "call") this.#notePassed(request.aheadCount);
     this.#finish(request, null, reply);
+  }
+
+  #noteAnswerFrom(link: Link, content: RequestContent): void {
+    const { calls, replicas } = this.#options.links;
+    if (chooseResponder(content) === "leader") calls.handleReply(link);
+    replicas.handleAnswer(link);
+  }
+
+  #notePassed(aheadCount: number): void {
+    this.#nodeWindow.notePassed(aheadCount);
+    this.#logWindow.notePassed(aheadCount);
   }
 
   refused(request: Request, link: Link, frame: ErrorFrame): void {
@@ -333,19 +351,21 @@ export class Requests implements RequestOwner {
     const from = request.state;
     if (!TRANSITIONS[from].includes(to)) return this.#failBroken(request, `it went from "${from}" to "${to}"`);
     request.state = to;
-    if (from === "sent") this.#openGroup = null;
+    if (from === "sent") this.#closeRuns();
     if (from === "pending") this.#pending.delete(request.serial);
     if (to === "pending") this.#pending.set(request.serial, request);
     if (from === "queued" && request.lane === "read") this.#queuedReads -= 1;
     if (to === "queued" && request.lane === "read") this.#queuedReads += 1;
     if (to === "sent" && request.lane === "call") request.aheadCount = this.#sentCalls++;
-    if (from === "sent" && request.lane === "call") {
-      this.#sentCalls -= 1;
-      // They may be waiting for the window.
-      if (this.#order.hasRetries) this.#options.wakeAt(0);
-    }
+    if (from === "sent" && request.lane === "call") this.#endFlight();
     if (to === "ended") this.#unfinished.delete(request.serial);
     return true;
+  }
+
+  #endFlight(): void {
+    this.#sentCalls -= 1;
+    // They may be waiting for the window.
+    if (this.#order.hasRetries) this.#options.wakeAt(0);
   }
 
   #failBroken(request: Request, what: string): false {
@@ -377,8 +397,7 @@ export class Requests implements RequestOwner {
       const why = "was not sent: its signal had fired before";
       return onEnd(requestError(request, "ABORTED", why, { outcome: "not-applied" }), null);
     }
-    const waitingCount = this.#pending.size + this.#callQueue.size + this.#queuedReads;
-    if (waitingCount >= (mayOvertake ? 2 : 1) * limits.waitingMax && request.work !== "ends") {
+    if (this.#waitingCount >= (mayOvertake ? 2 : 1) * limits.waitingMax && request.work !== "ends") {
       const why = `was not sent: ${limits.waitingMax} others wait in this client`;
       return onEnd(requestError(request, "OVERLOADED", why, { outcome: "not-applied" }), null);
     }
@@ -397,7 +416,6 @@ export class Requests implements RequestOwner {
 
   #startCall(request: Request, nowMs: number): void {
     const mayPass = this.#callQueue.join(request);
-    if (mayPass && this.#sendInGroup(request)) return;
     const session = mayPass ? this.#options.session() : null;
     const link = session === null ? null : this.#chooseLinkForNewCall(session);
     if (link === null) {
@@ -405,32 +423,7 @@ export class Requests implements RequestOwner {
       return this.#sendCalls();
     }
     this.#sendNewCall(request, session!, link, nowMs);
-    if (this.#sentCalls > 1 && this.group === 1 && request.state === "sent" && mayBeGrouped(request))
-      this.#openGroupWith(new CallGroup(request, session!, link));
-  }
-
-  #openGroupWith(group: CallGroup): void {
-    this.#openGroup = group;
-    if (this.#awaitsEndOfTurn) return;
-    this.#awaitsEndOfTurn = true;
-    this.#options.clock.endOfTurn(() => {
-      this.#awaitsEndOfTurn = false;
-      this.#openGroup = null;
-    });
-  }
-
-  /** Returns false if a new call cannot join the open group. */
-  #sendInGroup(request: Request): boolean {
-    const group = this.#openGroup;
-    if (group === null) return false;
-    const { first, session, link } = group;
-    if (!this.#hasCapacity(session) || link.isFull || !this.#order.mayStart(link, session)) return false;
-    if (!group.take(request)) return false;
-    request.session = session;
-    request.number = session.nextNumber();
-    this.#callQueue.noteSentWith(request, first);
-    this.#send(request, link);
-    return true;
+    if (this.#sentCalls > 1 && !request.isPatient) this.#runOfCalls = this.#openRun(request);
   }
 
   #startRead(request: Request, responder: "leader" | "any"): void {
@@ -439,9 +432,13 @@ export class Requests implements RequestOwner {
       queue = new RequestQueue(this.#options.clock, { firstCount: FIRST_READS });
       this.#readQueues.set(responder, queue);
     }
-    if (queue.join(request)) return this.#sendNewRead(request, queue, request.startedMs);
-    this.#enqueue(request, queue);
-    this.#sendReads(queue);
+    if (!queue.join(request)) {
+      this.#enqueue(request, queue);
+      return this.#sendReads(queue);
+    }
+    this.#sendNewRead(request, queue, request.startedMs);
+    const isAlone = this.#unfinished.size + this.#runs.size <= 1;
+    if (!isAlone && request.shortcut === "untried") this.#runOfReads = this.#openRun(request);
   }
 
   #enqueue(request: Request, queue: RequestQueue<Request>): void {
@@ -449,10 +446,125 @@ export class Requests implements RequestOwner {
   }
 
   #addRequest(request: Request): void {
-    this.#lastSerial += 1;
-    request.serial = this.#lastSerial;
+    request.serial = this.#nextSerial(request.deadlineMs);
     this.#unfinished.set(request.serial, request);
-    if (this.#deadlines.add(request)) this.#options.wakeAt(request.deadlineMs);
+  }
+
+  #nextSerial(deadlineMs: number): number {
+    this.#lastSerial += 1;
+    if (this.#deadlines.add(this.#lastSerial, deadlineMs)) this.#options.wakeAt(deadlineMs);
+    return this.#lastSerial;
+  }
+
+  // ── runs ──
+
+  /** Returns null unless `first` is on its way. */
+  #openRun(first: Request): Run | null {
+    if (first.state !== "sent") return null;
+    if (!this.#awaitsEndOfTurn) this.#options.clock.endOfTurn(this.#endTurn);
+    this.#awaitsEndOfTurn = true;
+    return new Run(this, first);
+  }
+
+  readonly #endTurn = (): void => {
+    this.#awaitsEndOfTurn = false;
+    this.#closeRuns();
+  };
+
+  #closeRuns(): void {
+    this.#runOfCalls = null;
+    this.#runOfReads = null;
+  }
+
+  /** Returns false, and changes nothing, if the call or read needs a `Request`. */
+  #sendInRun(
+    run: Run,
+    content: RequestContent,
+    options: OptionsWithOrigin & PatientCallOptions,
+    resolve: (reply: Reply) => void,
+    reject: (error: unknown) => void,
+  ): boolean {
+    const { clock, limits } = this.#options;
+    const { timeoutMs = limits.timeoutMs, signal, [ORIGIN]: origin } = options;
+    const { session, link, queue, ticket } = run;
+    const { machine, bytes } = content;
+    if (signal !== undefined || this.#waitingCount >= limits.waitingMax || !run.mayTake(content)) return false;
+    if (session !== null && (!this.#hasCapacity(session) || isUrgent(machine, bytes))) return false;
+    if (options[IS_PATIENT] === true && this.#sentCalls < PATIENT_CALLS_MAX) return false;
+    if (!queue.mayShare(ticket, timeoutMs, origin) || (run.openCount === 0 && !this.#beginRun(run))) return false;
+    const call = new RunCall(run, content, clock.nowMs(), timeoutMs, origin, resolve, reject);
+    call.serial = this.#nextSerial(deadlineOf(call.startedMs, timeoutMs));
+    if (session !== null) {
+      call.number = session.nextNumber();
+      call.aheadCount = this.#sentCalls++;
+    }
+    run.calls.push(call);
+    run.openCount += 1;
+    queue.share(ticket, call, session === null ? undefined : findWorkPhase(machine, bytes));
+    this.#recentBytes.add(bytes.length);
+    const { group } = this;
+    call.frameId = link.ask(
+      (id) => createFrame(content, id, group, run.passOn, session, call.number, this.#seenRevision),
+      call,
+    );
+    return true;
+  }
+
+  #beginRun(run: Run): boolean {
+    if (run.first.stage !== null && !this.#order.noteSent(run, run.link)) return false;
+    this.#runs.add(run);
+    return true;
+  }
+
+  answeredInRun(call: RunCall, reply: Reply): void {
+    const { run } = call;
+    const { session, queue } = run;
+    if (run.openCount === run.calls.length) this.#noteAnswerFrom(run.link, call.content);
+    this.noteRevision(reply.revision);
+    if (session !== null) {
+      this.#notePassed(call.aheadCount);
+      this.#endFlight();
+      if (run.stage !== null) this.#order.noteApplied(call.serial, reply.revision);
+      session.markFinished(call.number);
+    }
+    queue.returnTicket(run.ticket, "answered");
+    this.#leaveRun(call);
+    call.resolve(reply);
+    this.#useCapacity(queue);
+  }
+
+  detach(call: RunCall): Request {
+    const { run, content } = call;
+    const onEnd = settling(call.resolve, call.reject);
+    const request = new Request(this, content, call.startedMs, call.timeoutMs, content.kind, onEnd);
+    request.serial = call.serial;
+    request.session = run.session;
+    request.number = call.number;
+    request.origin = call.origin;
+    this.#unfinished.set(request.serial, request);
+    this.#move(request, "sent");
+    // The call was counted when it joined the run.
+    if (request.lane === "call") this.#sentCalls -= 1;
+    request.aheadCount = call.aheadCount;
+    request.noteSent(run.link, run.passOn, call.frameId);
+    run.queue.adopt(request, run.ticket);
+    if (run.stage !== null) this.#order.noteDetached(request);
+    this.#leaveRun(call);
+    return request;
+  }
+
+  #leaveRun(call: RunCall): void {
+    const { run } = call;
+    this.#closeRuns();
+    call.isOpen = false;
+    if (--run.openCount > 0) return;
+    this.#order.remove(run);
+    this.#runs.delete(run);
+  }
+
+  /** Must be called before a pass over all requests. */
+  #detachAll(): void {
+    for (const run of this.#runs) for (const call of run.calls) if (call.isOpen) call.detach();
   }
 
   // ── sending ──
@@ -734,6 +846,7 @@ export class Requests implements RequestOwner {
   }
 
   #expire(nowMs: number): void {
+    this.#detachAll();
     for (const request of this.#deadlines.takeDue(nowMs)) {
       const isCrowdedOut = request.place?.queue.noteExpiry(request, nowMs) === true;
       if (!isCrowdedOut) this.#abandon(request, "DEADLINE", `had no answer within ${request.timeoutMs} ms`);
@@ -789,22 +902,32 @@ export class Requests implements RequestOwner {
   #finish(request: Request, error: QuorateError | null, reply: Reply | null): void {
     if (!this.#move(request, "ended")) return;
     // The reply to a patient call may have a later revision than the call, so assume the earliest.
-    if (reply !== null) this.#order.noteApplied(request, request.isPatient ? 0 : reply.revision);
+    if (reply !== null && request.stage !== null)
+      this.#order.noteApplied(request.serial, request.isPatient ? 0 : reply.revision);
     this.#order.remove(request);
     if (request.number > 0 && error?.outcome !== "unknown") request.session?.markFinished(request.number);
     const queue = request.place?.queue;
     queue?.leave(request, request.link === null);
     if (request.lane === "urgent") this.#urgentCalls.delete(request);
+    request.end(error, reply);
+    this.#useCapacity(queue);
+  }
+
+  /** @param queue - that of a request that has ended, if it had one. */
+  #useCapacity(queue: RequestQueue<Request> | undefined): void {
     // The next burst may have smaller results, or find the node idle.
-    if (this.#unfinished.size === 0) {
+    if (this.#unfinished.size === 0 && this.#runs.size === 0) {
       this.#logWindow.reset();
       this.#nodeWindow.reset();
     }
-    request.end(error, reply);
     if (this.#isClosed) return;
     if (this.#callQueue.size > 0) this.#sendCalls();
-    if (this.#queuedReads > 0 && request.lane === "read") this.#sendReads(queue!);
+    if (this.#queuedReads > 0 && queue !== undefined && queue !== this.#callQueue) this.#sendReads(queue);
   }
+}
+
+function settling(resolve: (reply: Reply) => void, reject: (error: unknown) => void): OnEnd {
+  return (error, reply) => (error === null ? resolve(reply!) : reject(error));
 }
 
 /** Whether the requests of `session` must wait until the node at `link` has named its cluster. */

@@ -19,6 +19,8 @@ export class Session implements SessionLease {
   /** Whether full disks have refused one of its session commands since the last renewal. */
   lacksSpace = false;
   lastRenewal: SessionLease["lastRenewal"];
+  /** Only `end` sets it. */
+  isOver = false;
   readonly #windowMax: number;
   readonly #drift: number;
   readonly #renewalMayBeDue: () => void;
@@ -61,10 +63,6 @@ export class Session implements SessionLease {
 
   get ended(): AbortSignal {
     return this.#endController.signal;
-  }
-
-  get isOver(): boolean {
-    return this.#endController.signal.aborted;
   }
 
   /**
@@ -133,7 +131,7 @@ export class Session implements SessionLease {
       return;
     }
     this.#releasedTo = number;
-    while (this.#finished.delete(this.#releasedTo + 1)) this.#releasedTo += 1;
+    while (this.#finished.size > 0 && this.#finished.delete(this.#releasedTo + 1)) this.#releasedTo += 1;
   }
 
   /**
@@ -172,6 +170,7 @@ export class Session implements SessionLease {
    */
   end(): void {
     if (this.isOver) return;
+    this.isOver = true;
     this.#renewalListeners.clear();
     this.#finished.clear();
     this.#endController.abort();

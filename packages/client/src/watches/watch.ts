@@ -124,7 +124,7 @@ export class Watch implements ResponseHandler {
     this.#consumedBytes = 0;
     const { machine, windowBytes, request, limits } = this.#options;
     const bytes = request(this.#afterRevision);
-    const refusal = findSizeRefusal(`The watch of "${machine}"`, machine, bytes, limits);
+    const refusal = findSizeRefusal("watch", machine, bytes, limits);
     if (refusal !== null) return this.end(refusal);
     const minRevision = Math.max(this.#afterRevision, this.#owner.minRevision());
     this.#link = link;

@@ -13,6 +13,7 @@ import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { DatedWatches } from "./dated-watches.ts";
 import { DATE_STEP_TOPIC, GroupDate, type GroupDateContext, groupCodec, noLeader } from "./group-date.ts";
 import { MajorityClock, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-clock.ts";
+import { passingRuns } from "../runtime/passing-runs.ts";
 
 const TICK_MS = 1_000;
 const TICKS_PER_CHECK = 5;
@@ -100,6 +101,10 @@ export class NodeDates implements NodePart {
     const dated: ServedReplica = {
       ...served,
       submit,
+      submitRun: passingRuns(
+        served,
+        ({ request, machine, command }) => !this.#mustWait(date, request.session, machine, command),
+      ),
       read: (level, minRevision, machine, query, done) => {
         const read = (): void => served.read(level, minRevision, machine, query, done);
         if (level === "stale" || level === "session" || !this.#queried.has(machine) || !date.holdsQueries)

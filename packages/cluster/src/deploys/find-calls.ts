@@ -70,6 +70,11 @@ export function findCalls(address: string, command: Uint8Array): Calls | "forged
   }
 }
 
+/** Whether `findCalls` or `findLockChange` may find anything in a command to `address`. */
+export function mayCarryCalls(address: string): boolean {
+  return [RANGES_MACHINE, EFFECTS_MACHINE, APP_MACHINE].includes(machineNameOf(address));
+}
+
 /** Returns the command if it ends an intent, or adds or ends a claim; otherwise null. */
 export function findLockChange(address: string, command: Uint8Array): LockChange | Unclaim | null {
   if (machineNameOf(address) !== RANGES_MACHINE || mayHaveParts(command)) return null;

@@ -16,13 +16,14 @@ import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { CodeHealth } from "./code-health.ts";
-import { findCalls, findLockChange } from "./find-calls.ts";
+import { findCalls, findLockChange, mayCarryCalls } from "./find-calls.ts";
 import { GroupRuns, type GroupRunsContext } from "./group-runs.ts";
 import { Guesses } from "./guesses.ts";
 import { RoomReads } from "./room-reads.ts";
 import { RunnerGate } from "./runner-gate.ts";
 import { RunnerLoad } from "./runner-load.ts";
 import { RUNNER_LIMITS, type RunnerLimits, RunnerPool } from "./runner-pool.ts";
+import { passingRuns } from "../runtime/passing-runs.ts";
 
 /** A decoded state takes several times its weight, and a runner also needs memory for its work. */
 const GUESS_SHARE = 1 / 16;
@@ -123,6 +124,7 @@ export class NodeRuns implements NodePart, Omit<AppNode, "onChange"> {
         if (found === null || request.session === 0) return served.submit(request, releasedTo, machine, command, done);
         runs.submit({ request, releasedTo, machine, command, ...found }, done);
       },
+      submitRun: passingRuns(served, ({ machine }) => !mayCarryCalls(machine)),
       read: (...read) =>
         read[2] === APP_MACHINE ? this.#readAfterTimer(served, read, Infinity) : served.read(...read),
     };

@@ -9,6 +9,7 @@ import { waitForStandby } from "../standby/wait-for-standby.ts";
 import { Courier, type CourierContext } from "./courier.ts";
 import { nameEnds } from "./effect-calls.ts";
 import { LongExchanges } from "./long-exchanges.ts";
+import { passingRuns } from "../runtime/passing-runs.ts";
 
 const WARNING_PAUSE_MS = 10_000;
 
@@ -60,7 +61,11 @@ export class NodeEffects implements NodePart {
         waitForStandby(clock, replica, () => done(error, reply)),
       );
     };
-    return { ...served, submit };
+    return {
+      ...served,
+      submit,
+      submitRun: passingRuns(served, ({ machine }) => machineNameOf(machine) !== EFFECTS_MACHINE),
+    };
   }
 
   #add(replica: Replica): void {

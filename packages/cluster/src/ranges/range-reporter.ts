@@ -50,15 +50,23 @@ export class RangeReporter {
   observe(group: number, served: ServedReplica): ServedReplica {
     const { stepBytes, onStep } = this.#growth;
     let bytes = 0;
+    const grow = (command: Uint8Array): void => {
+      bytes += command.length;
+      if (bytes < stepBytes) return;
+      bytes = 0;
+      onStep(group);
+    };
     return {
       ...served,
       submit: (request, releasedTo, address, command, done) => {
         if (this.#samplers.size > 0) for (const sample of this.#samplers) sample(group, address, command);
         served.submit(request, releasedTo, address, command, done);
-        bytes += command.length;
-        if (bytes < stepBytes) return;
-        bytes = 0;
-        onStep(group);
+        grow(command);
+      },
+      submitRun: (calls, done) => {
+        if (this.#samplers.size > 0 || served.submitRun?.(calls, done) !== true) return false;
+        for (const { command } of calls) grow(command);
+        return true;
       },
     };
   }

@@ -3,6 +3,7 @@ import type { Done } from "@quorate/log";
 import { peekParticipantStep, RANGES_ADDRESS } from "@quorate/keyed";
 import type { Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
+import { passingRuns } from "../runtime/passing-runs.ts";
 
 /** Watches, and reads at followers, see a commit at most this much later. */
 const HOLD_MS = 10;
@@ -54,6 +55,11 @@ export function holdingResolves(clock: Clock, served: ServedReplica): HoldingRep
       release();
       served.submit(request, releasedTo, machine, command, done);
     },
+    submitRun: passingRuns(served, ({ machine }) => {
+      if (machine === RANGES_ADDRESS) return false;
+      release();
+      return true;
+    }),
     read: (level, minRevision, machine, query, done) => served.read(level, minRevision, machine, query, noteRead(done)),
   };
 }

@@ -36,6 +36,7 @@ import { type HoldingReplica, holdingResolves } from "./held-resolves.ts";
 import { Lines } from "./lines.ts";
 import { limitWeakClaim, Turns } from "./turns.ts";
 import { Releases } from "./releases.ts";
+import { passingRuns } from "../runtime/passing-runs.ts";
 
 export interface NodeTransactionsContext extends NodeContext {
   readonly standbyCheck: StandbyCheck;
@@ -162,6 +163,7 @@ export class NodeTransactions implements NodePart {
           done,
         );
       },
+      submitRun: passingRuns(served, ({ machine }) => machine !== RANGES_ADDRESS && machine !== COMMIT_ADDRESS),
       read: (level, minRevision, machine, query, done) => {
         if (machine === COMMIT_ADDRESS) return turns.answer(query, this.#holding.get(replica)?.noteRead(done) ?? done);
         if (level === "linearizable" || level === "lease") return served.read(level, minRevision, machine, query, done);

@@ -23,6 +23,7 @@
 import { QuorateError, type RequestId } from "@quorate/base";
 import {
   type Activation,
+  type BatchCommand,
   findSettledNumber,
   type MachineHistory,
   type ReadLevel,
@@ -50,6 +51,7 @@ import type { ReviewMessage } from "../transport/review-messages.ts";
 import type { DigestReport, LeadershipNotice, SnapshotChunk } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Replica, ReplicaState, ReplicaStatus } from "./replica.ts";
+import type { RunDone } from "./requests/pending-run.ts";
 import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts";
 import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
@@ -189,6 +191,16 @@ export class GroupReplica implements Replica {
     }
     if (batcher.openBallot === 0 || batcher.isBatchFull) this.#context.wakeForSlot();
     else if (error === null) this.#context.joinWave();
+  }
+
+  submitRun(calls: readonly BatchCommand[], done: RunDone): boolean {
+    const { requests, admission, batcher } = this.#parts;
+    if (this.#refusal !== null || !requests.areNew(calls) || !batcher.gate.passesAtOnce(calls)) return false;
+    if (!admission.admitsAll(calls)) return false;
+    batcher.addRun(requests.addRun(calls, done));
+    if (batcher.openBallot === 0 || batcher.isBatchFull) this.#context.wakeForSlot();
+    else this.#context.joinWave();
+    return true;
   }
 
   /** A client settles a request when its caller has given up. The `settle` will tell whether another copy was applied. */

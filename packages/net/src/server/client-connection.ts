@@ -1,5 +1,5 @@
 import { IdMap, type QueuedRequestId, QuorateError } from "@quorate/base";
-import type { ClientFrame, NodeEndpoint, ServerFrame } from "@quorate/client";
+import type { CallFrame, ClientFrame, NodeEndpoint, ServerFrame } from "@quorate/client";
 import { isUrgent, Reader, type Reply } from "@quorate/machine";
 import { decodeClientFrames, decodeClientHello, encodeServerFrames, encodeServerHello } from "../codec/index.ts";
 import { CloseCode, checkClientHello, toFailure, toRefusal } from "../handshake.ts";
@@ -7,6 +7,7 @@ import { countRequestBytes } from "../request-bytes.ts";
 import { createTurnWriter, TURN_MESSAGE_BYTES_MAX, type TurnWriter } from "../turn-writer.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
 import { type RequestFrame, errorFrame, type PortContext, type ServedReplica } from "./port-context.ts";
+import { type ArrivingRun, ArrivingRuns } from "./arriving-runs.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { RefusalFences } from "./refusal-fences.ts";
 import { findSizeRefusal } from "./request-size.ts";
@@ -58,6 +59,7 @@ export class ClientConnection {
   #overdueRead = 0;
   readonly #watches: ClientWatches;
   readonly #fences = new RefusalFences();
+  readonly #runs = new ArrivingRuns((run) => this.#submitRun(run));
   /** Whether a snapshot chunk is being made or read for this client. */
   #isSendingSnapshot = false;
   /** Leases outlive the connection for a moment, and must not keep its buffers alive. */
@@ -214,9 +216,12 @@ export class ClientConnection {
       this.#sendLeaders();
     }
     for (const frame of frames) {
-      if (this.#isClosed) return;
-      this.#handleFrame(frame);
+      if (frame.kind !== "call") this.#runs.submitAll();
+      if (this.#isClosed) break;
+      if (frame.kind === "call") this.#handleCall(frame, frames.length > 1);
+      else this.#handleFrame(frame);
     }
+    this.#runs.submitAll();
   }
 
   #receiveHello(bytes: Uint8Array): void {
@@ -237,9 +242,8 @@ export class ClientConnection {
     this.#sendLeaders();
   }
 
-  #handleFrame(frame: ClientFrame): void {
+  #handleFrame(frame: Exclude<ClientFrame, CallFrame>): void {
     switch (frame.kind) {
-      case "call":
       case "read":
       case "watch":
       case "snapshot":
@@ -291,39 +295,80 @@ export class ClientConnection {
     );
   }
 
-  #handleRequest(frame: RequestFrame): void {
-    const { self } = this.#port;
-    if (this.#isInUse(frame.id)) return this.#closeForId(frame.id);
-    const fenceError = frame.kind === "call" ? this.#fences.check(frame) : null;
-    const refusal = fenceError ?? findSizeRefusal(frame);
-    if (refusal !== null) return this.#refuse(frame, refusal);
-    const replica = this.#port.replica(frame.group, frame.passOn);
-    if (replica === null) return this.#refuse(frame, notServedError(frame, self.node));
+  /** Returns the replica for a request, which is `known` unless that is undefined. Returns null if it has refused the request. */
+  #accept(frame: RequestFrame, known?: ServedReplica): ServedReplica | null {
+    if (this.#isInUse(frame.id)) {
+      this.#closeForId(frame.id);
+      return null;
+    }
+    const refusal = (frame.kind === "call" ? this.#fences.check(frame) : null) ?? findSizeRefusal(frame);
+    const replica = refusal === null ? (known ?? this.#port.replica(frame.group, frame.passOn)) : null;
+    if (replica === null) this.#refuse(frame, refusal ?? notServedError(frame, this.#port.self.node));
+    return replica;
+  }
+
+  #handleCall(frame: CallFrame, hasNeighbours: boolean): void {
+    const run = this.#runs.findContinued(frame);
+    const replica = this.#isClosed ? null : this.#accept(frame, run?.replica);
+    if (replica === null) return;
+    const { machine, command } = frame;
+    // A client's own backlog must not keep out its renewals.
+    const hasRoom = this.#hasRoom(command.length) || (isUrgent(machine, command) && this.#hasRoom(command.length, 2));
+    if (!hasRoom) return this.#refuse(frame, this.#createOverloadError("requests"));
+    this.#addInFlight(frame.id, command.length);
+    if (run !== null) return void run.frames.push(frame);
+    this.sessions.set(frame.group, frame.session);
+    if (!hasNeighbours || !this.#runs.begin(frame, replica)) this.#submit(frame, replica);
+  }
+
+  #submit(frame: CallFrame, replica: ServedReplica): void {
+    const { session, number, isPatient } = frame;
+    const request: QueuedRequestId = isPatient === true ? { session, number, isPatient } : { session, number };
+    replica.submit(request, frame.releasedTo, frame.machine, frame.command, (error, reply) =>
+      this.#answer(frame, error, reply),
+    );
+  }
+
+  #submitRun({ replica, frames }: ArrivingRun): void {
+    if (frames.length > 1) {
+      const calls = frames.map(({ session, number, releasedTo, machine, command }) => ({
+        request: { session, number },
+        releasedTo,
+        machine,
+        command,
+      }));
+      const isTaken = replica.submitRun!(calls, (index, error, replies) => {
+        if (error !== null) this.#answer(frames[index]!, error, EMPTY_REPLY);
+        for (let at = 0; at < replies.length; at++) this.#answer(frames[index + at]!, null, replies[at]!);
+      });
+      if (isTaken) return;
+    }
+    let isRefused = false;
+    for (const frame of frames) {
+      // A replica may refuse a call at once. The later ones have passed the fences before that.
+      const refusal = isRefused ? this.#fences.check(frame) : null;
+      if (refusal !== null) this.#answer(frame, refusal, EMPTY_REPLY);
+      else if (!this.#isClosed) this.#submit(frame, replica);
+      isRefused ||= !this.#inFlight.has(frame.id);
+    }
+  }
+
+  #handleRequest(frame: Exclude<RequestFrame, CallFrame>): void {
+    const replica = this.#accept(frame);
+    if (replica === null) return;
     const bytes = countRequestBytes(frame);
     if (frame.kind === "watch") {
       if (this.#watches.hasCapacityFor(frame)) return this.#watches.start(frame, replica);
       return this.#refuse(frame, this.#createOverloadError("watches"));
     }
-    // A client's own backlog must not keep out its renewals.
-    const hasRoom =
-      this.#hasRoom(bytes) ||
-      (frame.kind === "call" && isUrgent(frame.machine, frame.command) && this.#hasRoom(bytes, 2));
-    if (!hasRoom) return this.#refuse(frame, this.#createOverloadError("requests"));
+    if (!this.#hasRoom(bytes)) return this.#refuse(frame, this.#createOverloadError("requests"));
     if (frame.kind === "snapshot") return this.#sendSnapshotChunk(frame, replica);
     this.#addInFlight(frame.id, bytes);
     if (frame.kind === "read") return this.#read(frame, replica);
     if (frame.kind === "members") {
       return this.#port.changeMembers(frame, (error) => this.#answer(frame, error, EMPTY_REPLY));
     }
-    if (frame.kind === "activate") {
-      return replica.activate(frame.force, (error) => this.#answer(frame, error, EMPTY_REPLY));
-    }
-    this.sessions.set(frame.group, frame.session);
-    const { session, number, isPatient } = frame;
-    const request: QueuedRequestId = isPatient === true ? { session, number, isPatient } : { session, number };
-    replica.submit(request, frame.releasedTo, frame.machine, frame.command, (error, reply) =>
-      this.#answer(frame, error, reply),
-    );
+    replica.activate(frame.force, (error) => this.#answer(frame, error, EMPTY_REPLY));
   }
 
   #read(frame: ReadFrame, replica: ServedReplica): void {
@@ -416,7 +461,7 @@ export class ClientConnection {
     if (bytes === undefined) return false;
     this.#inFlightBytes -= bytes;
     if (this.#readers.size > 0) this.#readers.delete(id);
-    return !this.#cancelled.delete(id);
+    return this.#cancelled.size === 0 || !this.#cancelled.delete(id);
   }
 
   #answer(frame: RequestFrame, error: QuorateError | null, reply: Reply): void {

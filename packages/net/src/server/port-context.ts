@@ -1,7 +1,7 @@
 import { type Clock, type QuorateError, refusalOf, type RequestId, type StopDetail } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, MemberChange, Route, StatusFields } from "@quorate/client";
-import type { Done, LeaseHolder, SnapshotChunk } from "@quorate/log";
-import type { ReadLevel, Reply, Watcher } from "@quorate/machine";
+import type { Done, LeaseHolder, RunDone, SnapshotChunk } from "@quorate/log";
+import type { BatchCommand, ReadLevel, Reply, Watcher } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { OwnIdentity } from "../handshake.ts";
 import type { NetLimits } from "../limits.ts";
@@ -11,6 +11,8 @@ import type { WatchPuller } from "./watch-puller.ts";
 /** The part of a replica that a client port uses. `Replica` of `@quorate/log` implements it. */
 export interface ServedReplica {
   submit(request: RequestId, releasedTo: number, machine: string, command: Uint8Array, done: Done<Reply>): void;
+  /** See `Replica.submitRun`. A wrapper that replaces `submit` must replace this too, and decline what concerns it. */
+  submitRun?(calls: readonly BatchCommand[], done: RunDone): boolean;
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void;
   watch(minRevision: number, machine: string, request: Uint8Array, wake: () => void, done: Done<ServedWatcher>): void;
   snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>, holder?: LeaseHolder): void;

@@ -1,7 +1,7 @@
 import { type Clock, type Code, detailWithRefusal, Knob, QuorateError, type RequestId } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, Link, ResponseHandler, Route, ServerFrame } from "@quorate/client";
-import type { Done, LeaseHolder, SnapshotChunk } from "@quorate/log";
-import { isUrgent, Reader, type ReadLevel, type Reply } from "@quorate/machine";
+import type { Done, LeaseHolder, RunDone, SnapshotChunk } from "@quorate/log";
+import { type BatchCommand, isUrgent, Reader, type ReadLevel, type Reply } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { NodeLink } from "./node-link.ts";
 import type { ServedReplica, ServedWatcher } from "./port-context.ts";
@@ -82,6 +82,11 @@ export class RoutedReplica implements ServedReplica {
       (id) => ({ ...call, ...this.#route, id }),
       done,
     );
+  }
+
+  /** A relayed run is found again by the leader. */
+  submitRun(calls: readonly BatchCommand[], done: RunDone): boolean {
+    return this.#otherLeader === 0 && this.#replica.submitRun?.(calls, done) === true;
   }
 
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void {

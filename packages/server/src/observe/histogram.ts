@@ -7,11 +7,11 @@ export class Histogram {
   readonly counts: Float64Array = new Float64Array(BUCKET_BOUNDS_MS.length + 1);
   sumMs = 0;
 
-  add(ms: number): void {
+  add(ms: number, count: number = 1): void {
     const bucket =
       ms <= FIRST_BOUND_MS ? 0 : Math.min(Math.ceil(Math.log2(ms / FIRST_BOUND_MS)), BUCKET_BOUNDS_MS.length);
-    this.counts[bucket]! += 1;
-    this.sumMs += ms;
+    this.counts[bucket]! += count;
+    this.sumMs += count * ms;
   }
 }
 

@@ -28,6 +28,16 @@ export class RequestMetrics {
           done(error, reply);
         });
       },
+      submitRun: (calls, done) => {
+        const beganMs = performance.now();
+        const isTaken = replica.submitRun(calls, (index, error, replies) => {
+          if (error === null) this.writes.add(performance.now() - beganMs, replies.length);
+          else this.#recordRefusal(error);
+          done(index, error, replies);
+        });
+        if (isTaken) stages?.submitted(beganMs);
+        return isTaken;
+      },
       read: (level, minRevision, machine, query, done) => {
         // The node's own probe for a leader is not a client's request, and fails by design.
         if (machine === NO_MACHINE) return replica.read(level, minRevision, machine, query, done);

@@ -15,6 +15,9 @@ function refusalOf({
   alive = [2, 3, 4],
   needsMemory = true,
   members = membersOf([1, 2], [3]),
+  diskRefusal = null,
+  composite = {},
+  run = null,
 }): unknown {
   const directory = new PeerDirectory(1);
   directory.setOwnAnnouncement(announcementOf({ limits: { commandBytesMax: 100 }, ...announced[1] }));
@@ -32,9 +35,18 @@ function refusalOf({
     } as never,
     { leader, findLeaderHint: () => leader, membership: { members } } as never,
     { openBallot: 0, waitingCount: 0, waitingBytes: 0, gate: { mayUseReserve: () => false }, ...batcher } as never,
-    { findRefusal: () => null } as never,
-    { composite: { needsMemory: () => needsMemory } } as never,
+    { findRefusal: () => diskRefusal, findLevel: () => "full", hasLogSpace: () => true } as never,
+    { composite: { needsMemory: () => needsMemory, ...composite } } as never,
   );
+  if (run !== null) {
+    const callOf = (length, index) => ({
+      request: { session: 1, number: index + 1 },
+      releasedTo,
+      machine: "words",
+      command: new Uint8Array(length),
+    });
+    return admission.admitsAll(run.map(callOf)) ? null : "declined";
+  }
   return (
     admission.findRefusal({ session: 0, number: 1, ...request }, releasedTo, "words", new Uint8Array(bytes))?.code ??
     null
@@ -91,4 +103,20 @@ test("a command that needs memory is refused only while the members with memory 
       [{ members: standby("performance"), announced: { 3: full } }, false],
     ],
   );
+});
+
+test("a run is declined if any of its calls might be refused", () => {
+  const run = [20, 1];
+  const isLast = ({ number }) => number === 2;
+  assertCases(refusalOf, [
+    [{ run, batcher: { waitingCount: 3, waitingBytes: 29 } }, null],
+    [{ run, leader: 2 }, "declined"],
+    [{ run, batcher: { waitingCount: 4 } }, "declined"],
+    [{ run, batcher: { waitingBytes: 30 } }, "declined"],
+    [{ run, announced: { 3: { limits: { commandBytesMax: 19 } } } }, "declined"],
+    [{ run, announced: { 1: { memory: FULL } }, composite: { needsMemory: (id) => !isLast(id) } }, "declined"],
+    [{ run, diskRefusal: { code: "DISK_FULL" }, composite: { freesSpace: isLast } }, "declined"],
+    [{ run, composite: { countImportedValues: (id) => (isLast(id) ? 0 : 1e9) } }, "declined"],
+    [{ run, composite: { rows: { isWhole: false, weigh: () => 0 } } }, "declined"],
+  ]);
 });

@@ -4,7 +4,7 @@ import { LOG_LIMITS } from "@quorate/log";
 import { decodeBatch, findNote } from "@quorate/machine";
 import type { ProposeResult } from "@quorate/paxos";
 import { Batcher, type BatchNotes } from "../../../../packages/log/src/replica/requests/batcher.ts";
-import type { PendingRequest } from "../../../../packages/log/src/replica/requests/pending-requests.ts";
+import type { PendingRequest } from "../../../../packages/log/src/replica/requests/pending-request.ts";
 
 const LIMITS = { ...LOG_LIMITS, batchCommandsMax: 3, batchBytesMax: 10, batchesUndecidedMax: 4 };
 const CLOCK = { nowMs: () => 0 };
@@ -16,6 +16,8 @@ function pending(number: number, bytes: number = 1): PendingRequest {
     releasedTo: 0,
     machine: "m",
     command: new Uint8Array(bytes),
+    count: 1,
+    bytes,
     callbacks: [],
     isProposed: false,
     isSettled: false,

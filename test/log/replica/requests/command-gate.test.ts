@@ -12,7 +12,14 @@ function createGate(limits = LOG_LIMITS) {
   let number = 0;
   const add = (count, { session, lane, machine = "costly", isUrgent = false, command = new Uint8Array(9) }) =>
     Array.from({ length: count }, () => {
-      const pending = { request: { session, number: ++number, lane }, machine, command, isUrgent };
+      const pending = {
+        request: { session, number: ++number, lane },
+        machine,
+        command,
+        count: 1,
+        bytes: command.length,
+        isUrgent,
+      };
       gate.add(pending);
       return pending;
     });
@@ -106,7 +113,14 @@ test("a leader that takes over a backlog keeps the queue at its slow disk short,
     const gate = new CommandGate(LOG_LIMITS, { nowMs: () => time.nowMs }, (pending) => ready.push(pending));
     const command = new Uint8Array(commandBytes);
     for (let number = 1; number * commandBytes < 8_000_000; number++)
-      gate.add({ request: { session: number % 32, number }, machine: "cheap", command, isUrgent: false });
+      gate.add({
+        request: { session: number % 32, number },
+        machine: "cheap",
+        command,
+        count: 1,
+        bytes: command.length,
+        isUrgent: false,
+      });
     const writesMs = [];
     while (writesMs.length < 10) {
       const batch = ready.splice(0);

@@ -1,5 +1,5 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX, SESSION_MACHINE } from "@quorate/machine";
+import { type BatchCommand, DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX, SESSION_MACHINE } from "@quorate/machine";
 import { malformed, noLeader, overloaded, tooLarge } from "../../errors.ts";
 import type { ShortageLevel } from "../../shortage.ts";
 import type { Applier } from "../apply/applier.ts";
@@ -70,6 +70,25 @@ export class Admission {
     if (readRefusal !== null || !this.#context.directory.hasFullMemory) return readRefusal;
     const { members } = this.#view.membership;
     return findMemoryRefusal(this.#context, members, request, this.#traitsOf(request, machine, command));
+  }
+
+  /** Whether `findRefusal` would admit each call of a run. False in each shortage, where that depends on what a call does. */
+  admitsAll(calls: readonly BatchCommand[]): boolean {
+    const { limits, directory } = this.#context;
+    const { composite } = this.#applier;
+    const last = calls[calls.length - 1]!;
+    if (directory.hasFullMemory || composite.rows?.isWhole === false) return false;
+    if (this.#fullDisk.findRefusal(this.#view.membership.members, last.request) !== null) return false;
+    const { commandBytesLowest } = directory;
+    let bytes = this.#batcher.waitingBytes;
+    for (const { request, machine, command } of calls) {
+      if (command.length > commandBytesLowest || composite.countImportedValues?.(request, machine, command))
+        return false;
+      bytes += command.length;
+    }
+    if (this.#batcher.waitingCount + calls.length > limits.waitingCommandsMax || bytes > limits.waitingBytesMax)
+      return false;
+    return this.findRefusal(last.request, last.releasedTo, last.machine, last.command) === null;
   }
 
   /**

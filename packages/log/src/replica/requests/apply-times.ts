@@ -1,5 +1,5 @@
 import { SESSION_MACHINE } from "@quorate/machine";
-import type { PendingRequest } from "./pending-requests.ts";
+import type { Pending } from "./pending-run.ts";
 
 /** For a machine that has not been measured. */
 const FIRST_MS = 2;
@@ -18,13 +18,13 @@ export class ApplyTimes {
   hasApplied = false;
   /** Milliseconds for one command, by the address of its machine. */
   readonly #estimates = new Map<string, number>();
-  #applied: (readonly PendingRequest[])[] = [];
+  #applied: (readonly Pending[])[] = [];
 
   estimate(machine: string): number {
     return this.#estimates.get(machine) ?? (machine === SESSION_MACHINE ? MS_MIN : FIRST_MS);
   }
 
-  noteApplied(requests: readonly PendingRequest[]): void {
+  noteApplied(requests: readonly Pending[]): void {
     this.#applied.push(requests);
     this.hasApplied = true;
   }
@@ -33,7 +33,8 @@ export class ApplyTimes {
   learn(tookMs: number): void {
     const counts = new Map<string, number>();
     for (const requests of this.#applied)
-      for (const { machine, isUrgent } of requests) if (!isUrgent) counts.set(machine, (counts.get(machine) ?? 0) + 1);
+      for (const { machine, count, isUrgent } of requests)
+        if (!isUrgent) counts.set(machine, (counts.get(machine) ?? 0) + count);
     this.#applied = [];
     this.hasApplied = false;
     if (this.#estimates.size >= MACHINES_MAX) this.#estimates.clear();

@@ -3,7 +3,8 @@ import { type Activation, encodeBatch, LogTimeStamper, noteActivation, type Revi
 import type { Ballot, ProposeResult } from "@quorate/paxos";
 import type { LogLimits } from "../../limits.ts";
 import { CommandGate } from "./command-gate.ts";
-import type { PendingRequest } from "./pending-requests.ts";
+import type { PendingRequest } from "./pending-request.ts";
+import { listCommands, type Pending, PendingRun, splitRuns } from "./pending-run.ts";
 
 /**
  * Returns an upper bound for the size of an encoded batch, in bytes. It allows 48 bytes for the
@@ -43,7 +44,7 @@ export interface BatchReviews {
   readonly requestsMax: number;
   /** Begins or continues the review of the next batch. Returns null if it needs none. */
   review(
-    requests: readonly PendingRequest[],
+    requests: readonly Pending[],
     ballot: Ballot,
     stampMs: number,
     dateMs: number | undefined,
@@ -60,7 +61,7 @@ const NO_NOTES: BatchNotes = { dueMs: Infinity, peek: () => null, proposed: () =
 /** A batch that this node has proposed since it became leader, and has not applied yet. */
 interface UndecidedBatch {
   readonly stampMs: number;
-  readonly requests: readonly PendingRequest[];
+  readonly requests: readonly Pending[];
   readonly ticket: Ticket | null;
 }
 
@@ -100,9 +101,10 @@ export class Batcher {
   /** Set once too. */
   reviews: BatchReviews = NO_REVIEWS;
   readonly #readDateMs: () => number | undefined;
-  #ready: PendingRequest[] = [];
+  #ready: Pending[] = [];
   /** Index in `#ready` of the first command that is not in a batch yet. */
   #firstReadyIndex = 0;
+  #readyCount = 0;
   #readyBytes = 0;
   #undecided: UndecidedBatch[] = [];
   #openBallot: Ballot = 0;
@@ -150,7 +152,7 @@ export class Batcher {
     this.#readDateMs = readDateMs;
     this.gate = new CommandGate(limits, clock, (pending) => {
       this.#ready.push(pending);
-      this.#readyBytes += pending.command.length;
+      this.#countReady(pending, 1);
     });
     this.#notes = notes;
     this.#limits = limits;
@@ -162,15 +164,16 @@ export class Batcher {
 
   /** The number of commands that wait for a batch, at the gate or behind it. */
   get waitingCount(): number {
-    return this.#ready.length - this.#firstReadyIndex + this.gate.heldCount;
+    return this.#readyCount + this.gate.heldCount;
   }
 
   get waitingBytes(): number {
     return this.#readyBytes + this.gate.heldBytes;
   }
 
-  get #readyCount(): number {
-    return this.#ready.length - this.#firstReadyIndex;
+  #countReady({ count, bytes }: Pending, sign: 1 | -1): void {
+    this.#readyCount += sign * count;
+    this.#readyBytes += sign * bytes;
   }
 
   /** The number of batches that were proposed and are not applied yet. */
@@ -180,6 +183,11 @@ export class Batcher {
 
   add(pending: PendingRequest): void {
     this.gate.add(pending);
+  }
+
+  /** See `CommandGate.passesAtOnce`. */
+  addRun(run: PendingRun): void {
+    this.gate.addRun(run);
   }
 
   /**
@@ -227,9 +235,10 @@ export class Batcher {
   removeWaiting(): readonly PendingRequest[] {
     this.reviews.end();
     const held = this.gate.removeHeld();
-    const ready = this.#ready.slice(this.#firstReadyIndex);
+    const ready = splitRuns(this.#ready.slice(this.#firstReadyIndex));
     this.#ready = [];
     this.#firstReadyIndex = 0;
+    this.#readyCount = 0;
     this.#readyBytes = 0;
     this.gate.removeReady(ready);
     return [...ready, ...held];
@@ -323,10 +332,10 @@ export class Batcher {
       this.#hasActiveMachines = true;
       return this.gate.endBatch(batch.requests, batch.ticket, "answered");
     }
-    const requestsToRepeat = batch.requests.filter((pending) => !pending.isSettled);
+    const requestsToRepeat = splitRuns(batch.requests).filter((pending) => !pending.isSettled);
     this.#ready = [...requestsToRepeat, ...this.#ready.slice(this.#firstReadyIndex)];
     this.#firstReadyIndex = 0;
-    for (const pending of requestsToRepeat) this.#readyBytes += pending.command.length;
+    for (const pending of requestsToRepeat) this.#countReady(pending, 1);
     this.gate.restore(requestsToRepeat);
     this.gate.endBatch(batch.requests, batch.ticket, "repeated");
   }
@@ -375,7 +384,7 @@ export class Batcher {
   #proposeBatch(
     propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult,
     nowMs: number,
-    requests: readonly PendingRequest[],
+    requests: readonly Pending[],
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
     const dateMs = this.#readDateMs();
@@ -385,7 +394,7 @@ export class Batcher {
     const order = this.orders.activation;
     const extras = [order, note === null ? null : noteActivation(note), review?.conclude() ?? null];
     const activations = extras.filter((extra) => extra !== null);
-    const batch = encodeBatch(stampMs, requests, activations, dateMs);
+    const batch = encodeBatch(stampMs, listCommands(requests), activations, dateMs);
     if (propose(this.#openBallot, batch) !== "taken") return false;
     review?.keepFor(batch, stampMs);
     if (note !== null) this.#notes.proposed(nowMs);
@@ -395,21 +404,27 @@ export class Batcher {
   }
 
   #proposeOne(propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult, nowMs: number): boolean {
-    const requests: PendingRequest[] = [];
-    const skipped: PendingRequest[] = [];
+    const requests: Pending[] = [];
+    const skipped: Pending[] = [];
+    let count = 0;
     let bytes = 0;
     let index = this.#firstReadyIndex;
-    const requestsMax = Math.min(this.#limits.batchCommandsMax, this.reviews.requestsMax);
-    for (; index < this.#ready.length; index++) {
+    while (index < this.#ready.length && requests.length < this.reviews.requestsMax) {
       const pending = this.#ready[index]!;
-      if (requests.length >= requestsMax) break;
-      if (requests.length > 0 && bytes + pending.command.length > this.#limits.batchBytesMax) break;
-      const batchBytes = batchBytesAtMost(bytes + pending.command.length, requests.length + 1);
-      if (requests.length > 0 && batchBytes > this.entryBytesMax * (this.mustSaveSpace ? LOW_SPACE_BATCH_SHARE : 1))
-        break;
-      bytes += pending.command.length;
+      const fits = this.#fits(count + pending.count, bytes + pending.bytes);
+      if (pending instanceof PendingRun && (pending.isSplit || (!fits && count === 0))) {
+        this.#ready.splice(index, 1, ...pending.split());
+        continue;
+      }
+      if (!fits && count > 0) break;
+      index += 1;
       // Skip commands that were settled while they waited: the log already contained another copy.
-      (pending.isSettled ? skipped : requests).push(pending);
+      if (pending.isSettled) skipped.push(pending);
+      else {
+        requests.push(pending);
+        count += pending.count;
+        bytes += pending.bytes;
+      }
     }
     if (requests.length > 0) {
       if (!this.#proposeBatch(propose, nowMs, requests)) return false;
@@ -417,8 +432,7 @@ export class Batcher {
       this.commandBatchCount += 1;
     }
     this.reviews.end();
-    this.#readyBytes -= bytes;
-    this.#firstReadyIndex = index;
+    while (this.#firstReadyIndex < index) this.#countReady(this.#ready[this.#firstReadyIndex++]!, -1);
     if (this.#firstReadyIndex === this.#ready.length) {
       this.#ready = [];
       this.#firstReadyIndex = 0;
@@ -429,5 +443,12 @@ export class Batcher {
     if (skipped.length > 0) this.gate.removeReady(skipped);
     if (this.gate.heldCount > 0) this.gate.release();
     return true;
+  }
+
+  /** Whether a batch of several commands may have this size. */
+  #fits(count: number, bytes: number): boolean {
+    const { batchCommandsMax, batchBytesMax } = this.#limits;
+    const entryBytesMax = this.entryBytesMax * (this.mustSaveSpace ? LOW_SPACE_BATCH_SHARE : 1);
+    return count <= batchCommandsMax && bytes <= batchBytesMax && batchBytesAtMost(bytes, count) <= entryBytesMax;
   }
 }

@@ -21,10 +21,11 @@ import {
   type Usage,
   UsageMeter,
 } from "@quorate/base";
-import { findSettledNumber, isUrgent } from "@quorate/machine";
+import { type BatchCommand, findSettledNumber, isUrgent } from "@quorate/machine";
 import type { LogLimits } from "../../limits.ts";
 import { ApplyTimes } from "./apply-times.ts";
-import type { PendingRequest } from "./pending-requests.ts";
+import type { PendingRequest } from "./pending-request.ts";
+import type { Pending, PendingRun } from "./pending-run.ts";
 
 /** A new leader may inherit a backlog, so it measures its base latency with a small first batch. */
 const WINDOW = { allowanceMs: 150, countMin: 16, firstCount: 4_096, probeBytes: 16 << 10 };
@@ -46,7 +47,7 @@ export class CommandGate {
   heldBytes = 0;
   readonly #limits: BatchLimits;
   readonly #clock: Pick<Clock, "nowMs">;
-  readonly #onReady: (pending: PendingRequest) => void;
+  readonly #onReady: (pending: Pending) => void;
   readonly #window = new TimedWindow(WINDOW);
   readonly #held: FairQueue<Flow, PendingRequest>;
   readonly #usage = new UsageMeter<number>();
@@ -58,7 +59,7 @@ export class CommandGate {
   #passedCount = 0;
   #passedApplyMs = 0;
 
-  constructor(limits: BatchLimits, clock: Pick<Clock, "nowMs">, onReady: (pending: PendingRequest) => void) {
+  constructor(limits: BatchLimits, clock: Pick<Clock, "nowMs">, onReady: (pending: Pending) => void) {
     this.#limits = limits;
     this.#clock = clock;
     this.#onReady = onReady;
@@ -94,6 +95,20 @@ export class CommandGate {
     this.heldBytes += pending.command.length;
   }
 
+  /** Whether `add` would hold none of the calls of a run. So a run is never held, and never too long for a slow machine. */
+  passesAtOnce(calls: readonly BatchCommand[]): boolean {
+    const aheadCount = calls.length - 1;
+    let aheadBytes = 0;
+    for (let index = 0; index < aheadCount; index++) aheadBytes += calls[index]!.command.length;
+    const aheadMs = aheadCount * this.applyTimes.estimate(calls[0]!.machine);
+    return this.heldCount === 0 && this.#hasRoom(aheadCount, aheadBytes, aheadMs);
+  }
+
+  /** @param run - must pass at once. */
+  addRun(run: PendingRun): void {
+    this.#pass(run);
+  }
+
   /** Removes a command if it is held in the flow of its session. Those of a lane stay, because others build on them. */
   drop(pending: PendingRequest): boolean {
     const { heldEntry, request } = pending;
@@ -108,18 +123,18 @@ export class CommandGate {
   }
 
   /** Must be called for ready commands that will be in no batch. */
-  removeReady(requests: readonly PendingRequest[]): void {
+  removeReady(requests: readonly Pending[]): void {
     this.#leaveReady(requests);
     this.endBatch(requests, null, "abandoned");
   }
 
   /** Must be called for the commands of a void batch that are ready again, before `endBatch`. */
-  restore(requests: readonly PendingRequest[]): void {
+  restore(requests: readonly Pending[]): void {
     for (const pending of requests) this.#count(pending);
   }
 
   /** Must be called when ready commands are proposed. Returns null if all are urgent: they would widen the window. */
-  beginBatch(requests: readonly PendingRequest[], nowMs: number): Ticket | null {
+  beginBatch(requests: readonly Pending[], nowMs: number): Ticket | null {
     const [count, bytes] = [this.#readyCount, this.#readyBytes];
     this.#leaveReady(requests);
     if (count === this.#readyCount) return null;
@@ -127,11 +142,11 @@ export class CommandGate {
   }
 
   /** Must be called once for each batch, when it is applied or forgotten. */
-  endBatch(requests: readonly PendingRequest[], ticket: Ticket | null, how: TicketEnd): void {
+  endBatch(requests: readonly Pending[], ticket: Ticket | null, how: TicketEnd): void {
     for (const pending of requests) {
       if (pending.isUrgent) this.#countUrgent(pending.request.session, -1);
       else {
-        this.#passedCount -= 1;
+        this.#passedCount -= pending.count;
         this.#passedApplyMs -= pending.applyMs;
       }
     }
@@ -159,13 +174,16 @@ export class CommandGate {
     return (this.#urgentCounts.get(session) ?? 0) < URGENT_COMMANDS_MAX && findSettledNumber(machine, command) === 0;
   }
 
-  #hasRoom(): boolean {
+  /** Whether a command may pass, after further ones that have these sums. */
+  #hasRoom(aheadCount: number = 0, aheadBytes: number = 0, aheadMs: number = 0): boolean {
     const { batchCommandsMax, batchBytesMax } = this.#limits;
-    const isBatchFull = this.#readyCount >= batchCommandsMax || this.#readyBytes >= batchBytesMax;
+    const count = this.#readyCount + aheadCount;
+    const bytes = this.#readyBytes + aheadBytes;
+    const isBatchFull = count >= batchCommandsMax || bytes >= batchBytesMax;
     // A limit of 0 bytes gives each command a batch of its own.
-    if (isBatchFull && this.#readyCount > 0) return false;
-    if (!this.#window.hasRoom(this.#readyCount, this.#readyBytes)) return false;
-    const applyMs = this.#passedApplyMs;
+    if (isBatchFull && count > 0) return false;
+    if (!this.#window.hasRoom(count, bytes)) return false;
+    const applyMs = this.#passedApplyMs + aheadMs;
     return applyMs < WINDOW.allowanceMs || applyMs < Math.min(this.#window.targetMs, APPLY_MS_MAX);
   }
 
@@ -180,26 +198,26 @@ export class CommandGate {
     return pending;
   }
 
-  #pass(pending: PendingRequest): void {
-    if (!pending.isUrgent) pending.applyMs = this.applyTimes.estimate(pending.machine);
+  #pass(pending: Pending): void {
+    if (!pending.isUrgent) pending.applyMs = pending.count * this.applyTimes.estimate(pending.machine);
     this.#count(pending);
     this.#onReady(pending);
   }
 
-  #count(pending: PendingRequest): void {
-    const { request, command, applyMs } = pending;
+  #count(pending: Pending): void {
+    const { request, count, bytes, applyMs } = pending;
     if (pending.isUrgent) return this.#countUrgent(request.session, 1);
-    this.#readyCount += 1;
-    this.#readyBytes += command.length;
-    this.#passedCount += 1;
+    this.#readyCount += count;
+    this.#readyBytes += bytes;
+    this.#passedCount += count;
     this.#passedApplyMs += applyMs;
   }
 
-  #leaveReady(requests: readonly PendingRequest[]): void {
+  #leaveReady(requests: readonly Pending[]): void {
     for (const pending of requests) {
       if (pending.isUrgent) continue;
-      this.#readyCount -= 1;
-      this.#readyBytes -= pending.command.length;
+      this.#readyCount -= pending.count;
+      this.#readyBytes -= pending.bytes;
     }
   }
 

@@ -1,35 +1,9 @@
-import { type FairQueueEntry, IdMap, type QuorateError, type RequestId } from "@quorate/base";
+import { IdMap, type QuorateError, type RequestId } from "@quorate/base";
 import { type BatchCommand, isUrgent, type Reply, type Settlement, settlementError } from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import type { CallbackQueue } from "../context/callback-queue.ts";
-
-/**
- * A request that at least one caller waits for. The object also serves as the request's command in
- * a batch.
- */
-export interface PendingRequest extends BatchCommand {
-  readonly request: RequestId;
-  /** Lower than in the client's request if that one released results of pending requests. */
-  readonly releasedTo: number;
-  readonly machine: string;
-  readonly command: Uint8Array;
-  /** The callbacks of all callers that sent this request while it was pending. */
-  readonly callbacks: Done<Reply>[];
-  /**
-   * Whether this node has proposed the request. If so, the request may still be applied, even if
-   * this node no longer leads. If this node then refuses the request, it must report the outcome as
-   * `unknown` (rule 24).
-   */
-  isProposed: boolean;
-  /** Whether the callbacks were called. */
-  isSettled: boolean;
-  /** Whether it takes the urgent lane (see `CommandGate`). */
-  isUrgent: boolean;
-  /** The time that applying it is expected to take. Set by `CommandGate`. */
-  applyMs: number;
-  /** Null unless `CommandGate` has held it. */
-  heldEntry: FairQueueEntry<number | string, PendingRequest> | null;
-}
+import type { PendingRequest } from "./pending-request.ts";
+import { PendingRun, type RunDone } from "./pending-run.ts";
 
 /** The pending requests of one session. There is at least one. */
 class PendingOfSession {
@@ -42,9 +16,13 @@ class PendingOfSession {
   readonly #lowestNumbers: number[] = [];
   /** The numbers before this index are removed. `shift` would call into the runtime for each request. */
   #firstIndex = 0;
+  /** Those that are neither settled nor split, in ascending order of their numbers. */
+  readonly runs: PendingRun[] = [];
+  /** No pending request has a higher number. */
+  highestNumber = 0;
 
-  get count(): number {
-    return this.#requestsByNumber.size;
+  get isEmpty(): boolean {
+    return this.#requestsByNumber.size === 0 && this.runs.length === 0;
   }
 
   /**
@@ -52,15 +30,22 @@ class PendingOfSession {
    * arrived earlier, and is then Infinity if no number is known.
    */
   get lowestNumber(): number {
-    return this.#lowestNumbers[this.#firstIndex] ?? Infinity;
+    return Math.min(this.#lowestNumbers[this.#firstIndex] ?? Infinity, this.runs[0]?.nextNumber ?? Infinity);
   }
 
+  /** Splits the run that has the request. */
   find(number: number): PendingRequest | undefined {
+    if (number > this.highestNumber) return undefined;
+    for (const run of this.runs) {
+      if (number < run.nextNumber) break;
+      if (number < run.request.number + run.count) return run.split()[number - run.request.number];
+    }
     return this.#requestsByNumber.get(number);
   }
 
   /** Returns the requests in ascending order of their numbers. */
   all(): readonly PendingRequest[] {
+    while (this.runs.length > 0) this.runs[0]!.split();
     return this.#requestsByNumber.values();
   }
 
@@ -69,6 +54,7 @@ class PendingOfSession {
     const numbers = this.#lowestNumbers;
     while (numbers.length > this.#firstIndex && numbers[numbers.length - 1]! > number) numbers.pop();
     numbers.push(number);
+    this.highestNumber = Math.max(this.highestNumber, number);
     this.#requestsByNumber.set(number, pending);
   }
 
@@ -113,12 +99,14 @@ export class PendingRequests {
    * until the end of the turn.
    */
   add(request: RequestId, releasedTo: number, machine: string, command: Uint8Array, done: Done<Reply>): PendingRequest {
-    let pendingOfSession = this.#requestsBySession.get(request.session);
+    const pendingOfSession = this.#findOrAdd(request.session);
     const pending: PendingRequest = {
       request,
-      releasedTo: pendingOfSession === undefined ? releasedTo : Math.min(releasedTo, pendingOfSession.lowestNumber - 1),
+      releasedTo: Math.min(releasedTo, pendingOfSession.lowestNumber - 1),
       machine,
       command,
+      count: 1,
+      bytes: command.length,
       callbacks: [done],
       isProposed: false,
       isSettled: false,
@@ -126,20 +114,69 @@ export class PendingRequests {
       applyMs: 0,
       heldEntry: null,
     };
-    if (pendingOfSession === undefined) {
-      pendingOfSession = this.#spare ?? new PendingOfSession();
-      this.#spare = null;
-      this.#requestsBySession.set(request.session, pendingOfSession);
-    }
     pendingOfSession.add(pending);
     this.#count += 1;
     return pending;
   }
 
+  /** Whether the calls of a run follow all pending requests of their session, and release the result of none. */
+  areNew(calls: readonly BatchCommand[]): boolean {
+    const { session, number } = calls[0]!.request;
+    const pendingOfSession = this.#requestsBySession.get(session);
+    if (pendingOfSession !== undefined && number <= pendingOfSession.highestNumber) return false;
+    const lowestNumber = Math.min(number, pendingOfSession?.lowestNumber ?? Infinity);
+    for (const { releasedTo } of calls) if (releasedTo >= lowestNumber) return false;
+    return true;
+  }
+
+  /** @param calls - must be new (`areNew`). */
+  addRun(calls: readonly BatchCommand[], done: RunDone): PendingRun {
+    const run = new PendingRun(calls, done, this.#callbacks, this.#replaceRun);
+    const pendingOfSession = this.#findOrAdd(run.request.session);
+    pendingOfSession.runs.push(run);
+    pendingOfSession.highestNumber = run.request.number + run.count - 1;
+    this.#count += run.count;
+    return run;
+  }
+
+  readonly #replaceRun = (run: PendingRun, openParts: readonly PendingRequest[]): void => {
+    if (openParts.length === 0) return;
+    const pendingOfSession = this.#requestsBySession.get(run.request.session)!;
+    pendingOfSession.runs.splice(pendingOfSession.runs.indexOf(run), 1);
+    for (const part of openParts) pendingOfSession.add(part);
+  };
+
+  #findOrAdd(session: number): PendingOfSession {
+    let pendingOfSession = this.#requestsBySession.get(session);
+    if (pendingOfSession === undefined) {
+      pendingOfSession = this.#spare ?? new PendingOfSession();
+      this.#spare = null;
+      this.#requestsBySession.set(session, pendingOfSession);
+    }
+    return pendingOfSession;
+  }
+
+  #removeIfEmpty(session: number, pendingOfSession: PendingOfSession): void {
+    if (!pendingOfSession.isEmpty) return;
+    this.#requestsBySession.delete(session);
+    pendingOfSession.highestNumber = 0;
+    this.#spare = pendingOfSession;
+  }
+
   /** Passes the result of a request to its callers. Call in slot order. */
   settle(request: RequestId, settlement: Settlement): void {
     if (this.#count === 0) return;
-    const pending = this.find(request);
+    const pendingOfSession = this.#requestsBySession.get(request.session);
+    if (pendingOfSession === undefined) return;
+    const run = pendingOfSession.runs[0];
+    if (run?.nextNumber === request.number) {
+      run.settleNext(settlement);
+      this.#count -= 1;
+      if (!run.isSettled) return;
+      pendingOfSession.runs.shift();
+      return this.#removeIfEmpty(request.session, pendingOfSession);
+    }
+    const pending = pendingOfSession.find(request.number);
     if (pending === undefined) return;
     const error = settlementError(request, settlement);
     if (error !== null) return this.#callBack(pending, error, undefined as unknown as Reply);
@@ -169,12 +206,10 @@ export class PendingRequests {
   #callBack(pending: PendingRequest, error: QuorateError | null, reply: Reply): void {
     pending.isSettled = true;
     this.#count -= 1;
-    const pendingOfSession = this.#requestsBySession.get(pending.request.session);
-    pendingOfSession?.delete(pending.request.number);
-    if (pendingOfSession?.count === 0) {
-      this.#requestsBySession.delete(pending.request.session);
-      this.#spare = pendingOfSession;
-    }
+    const { session, number } = pending.request;
+    const pendingOfSession = this.#requestsBySession.get(session)!;
+    pendingOfSession.delete(number);
+    this.#removeIfEmpty(session, pendingOfSession);
     for (const done of pending.callbacks) this.#callbacks.add(done, error, reply);
   }
 }

@@ -17,7 +17,7 @@ import { supports } from "../apply/common-versions.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 import type { EngineView } from "../engine/engine-view.ts";
 import type { BatchReviews } from "./batcher.ts";
-import type { PendingRequest } from "./pending-requests.ts";
+import { listCommands, type Pending } from "./pending-run.ts";
 import { isLiving, voterQuorumOf } from "./shortage-quorum.ts";
 
 /** How often a waiting review checks whether its members are still alive. */
@@ -33,7 +33,7 @@ const IGNORED_MS = 10_000;
 
 interface OpenReview {
   readonly review: Review;
-  readonly requests: readonly PendingRequest[];
+  readonly requests: readonly Pending[];
   readonly ballot: Ballot;
   readonly number: number;
   readonly sinceMs: number;
@@ -68,7 +68,7 @@ export class Reviews implements BatchReviews {
   }
 
   review(
-    requests: readonly PendingRequest[],
+    requests: readonly Pending[],
     ballot: Ballot,
     stampMs: number,
     dateMs: number | undefined,
@@ -79,7 +79,7 @@ export class Reviews implements BatchReviews {
       const { reviewer = null } = this.#applier.composite;
       if (reviewer === null || this.#isSuspended) return null;
       const beganMs = this.#context.clock.nowMs();
-      const review = reviewer.review(requests, stampMs, dateMs);
+      const review = reviewer.review(listCommands(requests), stampMs, dateMs);
       if (review === null) return null;
       const sinceMs = this.#context.clock.nowMs();
       this.#spentMs += sinceMs - beganMs;
@@ -175,6 +175,6 @@ export class Reviews implements BatchReviews {
   }
 }
 
-function areSame(some: readonly PendingRequest[], others: readonly PendingRequest[]): boolean {
+function areSame(some: readonly Pending[], others: readonly Pending[]): boolean {
   return some.length === others.length && some.every((request, index) => request === others[index]);
 }

@@ -24,7 +24,7 @@ export const overloadBugs: readonly Mutant[] = [
   ]),
   bug("294", "overload", ["K12", "K13"], "A leader has no window.", [
     "log/src/replica/requests/command-gate.ts",
-    "if (!this.#window.hasRoom(this.#readyCount, this.#readyBytes)) return false;",
+    "if (!this.#window.hasRoom(count, bytes)) return false;",
     "",
   ]),
   bug("295", "overload", ["K14"], "A waiter stays in the queue of a lock until its deadline.", [

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLIENT_LIMITS } from "@quorate/client";
+import { sessionCommands } from "@quorate/machine";
 import { clientWithSession, NO_BYTES, track } from "./scripted-nodes.ts";
 
 const numbersOf = (frames) => frames.map(({ number }) => number);
@@ -88,4 +89,78 @@ test("each call of a turn counts towards the window, until the calls that share 
     await clock.settle();
     assert.ok(calls.every(({ state }) => state === "done"));
   }
+});
+
+test("a call in a run ends at its own deadline, is cancelled, and is settled under its own number", async () => {
+  const { clock, node, call } = await clientWithSession();
+  node.answersPings = true;
+  const calls = [call(), call(), call({ timeoutMs: 2_000 }), call({ timeoutMs: 1_000 }), call({ timeoutMs: 0 })];
+  const frames = node.sent("call");
+  await clock.pass(1_000);
+  assert.deepEqual(
+    calls.map(({ state }) => state),
+    ["pending", "pending", "pending", "DEADLINE unknown", "pending"],
+  );
+  assert.deepEqual(
+    node.sent("cancel").map(({ id }) => id),
+    [frames[3].id],
+  );
+  await clock.pass(1_000);
+  assert.deepEqual(sessionCommands.decode(node.sent("settle")[0].command), { kind: "settle", number: 4 });
+  node.reply(frames[4]);
+  await clock.settle();
+  assert.deepEqual([calls[2].state, calls[4].state], ["DEADLINE unknown", "done"]);
+});
+
+test("closing the client ends the calls and reads of runs", async () => {
+  const { clock, client, call, read } = await clientWithSession();
+  const requests = [call(), call(), call(), read(), read()];
+  track(client.close());
+  await clock.settle();
+  assert.deepEqual(
+    requests.map(({ state }) => state),
+    [...Array(3).fill("CLOSED unknown"), ...Array(2).fill("CLOSED not-applied")],
+  );
+});
+
+test("after a refusal, nothing is sent to another node while a run is in flight, and the retries keep their order", async () => {
+  const { clock, node, nodes, call } = await clientWithSession();
+  node.answersPings = true;
+  for (let count = 0; count < 5; count++) call();
+  const frames = node.sent("call");
+  for (const frame of frames.slice(0, 3)) node.refuse(frame, "NO_LEADER");
+  call();
+  await clock.pass(CLIENT_LIMITS.retryMsMax);
+  assert.equal(nodes.connections.flatMap((each) => each.sent("call")).length, 5);
+  for (const frame of frames.slice(3)) node.refuse(frame, "NO_LEADER");
+  await clock.pass(CLIENT_LIMITS.retryMsMax);
+  assert.deepEqual(numbersOf(node.sent("call").slice(5)), [1, 2, 3, 4, 5, 6]);
+});
+
+test("the reads of a turn keep their levels, and a lost one is sent again", async () => {
+  const { clock, node, call, read, reconnect } = await clientWithSession();
+  call();
+  node.tell({ kind: "reply", id: node.last("call").id, revision: 70, logTimeMs: 0, bytes: NO_BYTES });
+  const levels = ["session", "session", "session", "stale", "linearizable", "linearizable", "linearizable", "lease"];
+  const reads = levels.map((level) => read({ level }));
+  const frames = node.sent("read");
+  assert.deepEqual(
+    frames.map(({ level, minRevision }) => [level, minRevision]),
+    levels.map((level) => [level, level === "session" ? 70 : 0]),
+  );
+  for (const frame of frames.filter((_, index) => index !== 6)) node.reply(frame);
+  const next = await reconnect();
+  await clock.pass(CLIENT_LIMITS.retryMsMax);
+  assert.equal(next.sent("read").length, 1);
+  next.reply(next.last("read"));
+  await clock.settle();
+  assert.deepEqual(new Set(reads.map(({ state }) => state)), new Set(["done"]));
+});
+
+test("a read of level session sees the revision of a call that was answered in a run", async () => {
+  const { node, call, read } = await clientWithSession();
+  for (let count = 0; count < 3; count++) call();
+  node.tell({ kind: "reply", id: node.last("call").id, revision: 70, logTimeMs: 0, bytes: NO_BYTES });
+  read({ level: "session" });
+  assert.equal(node.last("read").minRevision, 70);
 });
