@@ -21,7 +21,7 @@ test("a branch finds the child that a comparison with each fence finds, while fe
         if (typeof change === "number") {
           if (branch.children.length > 1) branch = removeChild(branch, change % branch.children.length);
         } else if (!branch.fences.includes(change))
-          branch = splitChild(branch, countUpTo(change), new Split("block", change, "block"));
+          branch = splitChild(branch, countUpTo(change), new Split([change], ["block", "block"]));
         const neighbours = branch.fences.flatMap((fence) => [fence.slice(0, -1), fence, `${fence}\0`]);
         for (const key of [...keys, ...neighbours]) assert.equal(findChild(branch, key), countUpTo(key));
       }

@@ -12,6 +12,7 @@ import {
   lowerKnobs,
   MapContents,
   type MapKey,
+  mapOf,
   type MapRange,
   PersistentMap,
   tagAsMap,
@@ -137,6 +138,16 @@ test("lookups and changes of any version, in any order, leave each version as it
     }),
     { seed: 1, numRuns: 25 },
   );
+});
+
+test("pages of any size add their blocks to a tree of several levels", (t) => {
+  t.after(lowerKnobs({ "maps.pageBytes": 3_000, "maps.blockLengthMax": 40, "maps.childrenMax": 4 }));
+  const entries = Array.from({ length: 350 }, (_, key): [number, number] => [key, -key]);
+  const contents = new MapContents();
+  for (const page of contentsOf(PersistentMap.from(entries) as never).writePages()) contents.appendPages(page);
+  const map = mapOf(contents) as unknown as PersistentMap<number, number>;
+  assert.deepEqual([...map.entries({ descending: true })], entries.toReversed());
+  for (const [key, value] of entries) assert.equal(map.get(key), value);
 });
 
 test("a lookup in a map that is being restored does not hide the pages that follow", () => {

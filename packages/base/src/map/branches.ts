@@ -21,20 +21,19 @@ export interface Branch {
   readonly children: readonly BlockTree[];
 }
 
-/** The two trees that take the place of one. */
+/** The trees that take the place of one, and the fences between them. */
 export class Split {
-  readonly left: BlockTree;
-  readonly fence: string;
-  readonly right: BlockTree;
+  readonly fences: readonly string[];
+  readonly trees: readonly BlockTree[];
 
-  constructor(left: BlockTree, fence: string, right: BlockTree) {
-    this.left = left;
-    this.fence = fence;
-    this.right = right;
+  constructor(fences: readonly string[], trees: readonly BlockTree[]) {
+    this.fences = fences;
+    this.trees = trees;
   }
 }
 
 const ABBREVIATION_LENGTH = 4;
+const SPREAD_COUNT_MAX = 64;
 /** Flipping it lets signed integers, which V8 does not box, sort as their bytes do. */
 const SIGN_BIT = 1 << 31;
 
@@ -69,14 +68,14 @@ export function replaceChild(branch: Branch, index: number, child: BlockTree): B
   return { prefix: branch.prefix, abbreviations: branch.abbreviations, fences: branch.fences, children };
 }
 
-/** It reads the other fences only if the new one lacks their prefix. */
-export function splitChild(branch: Branch, index: number, { left, fence, right }: Split): Branch {
+/** It reads the other fences only if a new one lacks their prefix. */
+export function splitChild(branch: Branch, index: number, split: Split): Branch {
   const { prefix } = branch;
-  const fences = branch.fences.toSpliced(index, 0, fence);
-  const children = branch.children.toSpliced(index, 1, left, right);
-  if (!fence.startsWith(prefix)) return branchOf(fences, children);
-  const abbreviations = branch.abbreviations.toSpliced(index, 0, abbreviate(fence, prefix.length));
-  return { prefix, abbreviations, fences, children };
+  const fences = splice(branch.fences, index, 0, split.fences);
+  const children = splice(branch.children, index, 1, split.trees);
+  if (!split.fences.every((fence) => fence.startsWith(prefix))) return branchOf(fences, children);
+  const added = split.fences.map((fence) => abbreviate(fence, prefix.length));
+  return { prefix, abbreviations: splice(branch.abbreviations, index, 0, added), fences, children };
 }
 
 /** The branch must have another child. */
@@ -90,18 +89,23 @@ export function removeChild(branch: Branch, index: number): Branch {
   };
 }
 
-export function halve({ fences, children }: Branch): Split {
-  const half = children.length >> 1;
-  const left = branchOf(fences.slice(0, half - 1), children.slice(0, half));
-  return new Split(left, fences[half - 1]!, branchOf(fences.slice(half), children.slice(half)));
+/** Cuts a branch into parts of about one size. */
+export function divideBranch({ fences, children }: Branch, partCount: number): Split {
+  const between: string[] = [];
+  const parts: Branch[] = [];
+  for (let part = 0, start = 0; part < partCount; part++) {
+    const end = Math.floor(((part + 1) * children.length) / partCount);
+    if (part > 0) between.push(fences[start - 1]!);
+    parts.push(branchOf(fences.slice(start, end - 1), children.slice(start, end)));
+    start = end;
+  }
+  return new Split(between, parts);
 }
 
-export function childAt(branch: Branch, index: number): BlockTree {
-  return branch.children[index]!;
-}
-
-export function countChildren(branch: Branch): number {
-  return branch.children.length;
+/** `concat` is slow, but a large map in a message has more blocks than fit on the stack. */
+function splice<Item>(items: readonly Item[], index: number, removedCount: number, added: readonly Item[]): Item[] {
+  if (added.length <= SPREAD_COUNT_MAX) return items.toSpliced(index, removedCount, ...added);
+  return items.slice(0, index).concat(added, items.slice(index + removedCount));
 }
 
 function abbreviate(key: string, prefixLength: number): number {
