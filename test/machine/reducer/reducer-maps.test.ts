@@ -85,19 +85,18 @@ for (const [kind, setup] of KINDS) {
   });
 }
 
-test("a state takes a map that was derived from its own, and copies one that was derived from a constant", () => {
-  const made: unknown[] = [];
-  const machine = fromReducer({
+test("a map from a memoized function enters the state as a copy, with and without restores", () => {
+  const memo = new WeakMap<object, typeof NONE>();
+  const grow = (map: typeof NONE) => memo.getOrInsertComputed(map, () => map.with(1, { key: 1 }));
+  const reducer = fromReducer({
     ...head,
-    initial: NONE,
-    apply(map, isOwn: boolean) {
-      const next = (isOwn ? map : NONE).with(1, { key: 1 });
-      made.push(next);
-      return [next, map === made.at(-2)];
-    },
-  }).create(context);
-  const isTaken = [true, false, true].map((isOwn) => machine.apply(isOwn, at));
-  assert.deepEqual(isTaken, [false, true, false]);
+    initial: { base: NONE, grown: NONE },
+    apply: ({ base, grown }, _command: null) => [{ base, grown: grow(base) }, grown === grow(base)],
+  });
+  for (const restarts of [false, true]) {
+    const machine = new OneReducer(reducer, { restarts });
+    assert.deepEqual([machine.call(null), machine.call(null)], [false, false]);
+  }
 });
 
 test("a room with a map can be imported once the log knows maps", () => {
