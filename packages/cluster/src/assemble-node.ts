@@ -98,6 +98,8 @@ export class AssembledNode {
   readonly #historyTrimmer: HistoryTrimmer;
   #host: Host | null = null;
   #replica: Replica | null = null;
+  /** The same replica, but also while the node stops, because it still takes its memory. */
+  #opened: GroupReplica | null = null;
   /** The replica of the main group as clients reach it. */
   #served: ServedReplica | null = null;
   /** Reports an error that ends the start; `null` once the node has started. */
@@ -178,7 +180,7 @@ export class AssembledNode {
 
   /** See `Composite.weighKeyPages`. Only the main group has machines without rooms. */
   get keyPageBytes(): number {
-    return (this.#replica as GroupReplica | null)?.keyPageBytes ?? 0;
+    return this.#opened?.keyPageBytes ?? 0;
   }
 
   /**
@@ -523,6 +525,7 @@ export class AssembledNode {
       host.open(this.#completeOptions(options), (error, replica) => {
         if (error !== null) return reject(error);
         this.#replica = replica;
+        this.#opened = replica as GroupReplica;
         this.#served = this.#serve(replica);
         this.keyedGroups
           .start(replica)
