@@ -13,6 +13,8 @@ export const KEYS_KEPT_MS = 86_400_000;
 const SEPARATOR = "@";
 const KEY_MARK = "k";
 const CHECKSUM_LENGTH_MAX = 64;
+const DIGITS = "0123456789abcdefghijklmnopqrstuvwxyz";
+const DOT = 0x2e;
 
 /** The first bytes of CBOR items (RFC 8949, section 3). A length below 24 is added to `TEXT` or `BYTES`. */
 const TUPLE_OF_THREE = 0x83;
@@ -152,25 +154,49 @@ export function plainCommandOf(address: string, bytes: Uint8Array): Uint8Array {
   return isIdempotentAddress(address) ? (decodeIdempotentCall(bytes)?.command ?? bytes) : bytes;
 }
 
-/** Returns 64 bits as a short text. Stored rows depend on the result. */
+/** Returns 64 bits as a short text: two numbers in base 36, with a dot between them. Stored rows depend on the result. */
 export function checksumOf(bytes: Uint8Array): string {
-  return `${(xxh32(bytes) >>> 0).toString(36)}.${(crc32c(bytes) >>> 0).toString(36)}`;
+  const codes: number[] = [];
+  pushDigits(codes, crc32c(bytes));
+  codes.push(DOT);
+  pushDigits(codes, xxh32(bytes));
+  return String.fromCharCode(...codes.reverse());
+}
+
+/** Adds the digits from the last one on. `toString(36)` takes several times as long as both checksums of a small command. */
+function pushDigits(codes: number[], value: number): void {
+  let rest = value >>> 0;
+  do {
+    codes.push(DIGITS.charCodeAt(rest % DIGITS.length));
+    rest = (rest / DIGITS.length) >>> 0;
+  } while (rest > 0);
 }
 
 /** A repeated request may have its fields in another order. Returns `value` itself if all are in order. */
 export function withSortedFields(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) {
-    const items = value.map(withSortedFields);
-    return items.every((item, index) => item === value[index]) ? value : items;
-  }
+  if (Array.isArray(value)) return withSortedItems(value);
   if (Object.getPrototypeOf(value) !== Object.prototype) return value;
   const fields = value as Readonly<Record<string, unknown>>;
   const names = Object.keys(fields);
-  const parts = names.map((name) => withSortedFields(fields[name]));
-  const isSame = (name: string, index: number): boolean =>
-    parts[index] === fields[name] && (index === 0 || names[index - 1]! < name);
-  if (names.every(isSame)) return value;
-  const entries = names.map((name, index) => [name, parts[index]] as const);
-  return Object.fromEntries(entries.sort(([one], [other]) => (one < other ? -1 : 1)));
+  /** Null as long as `value` can stay as it is. */
+  let entries: (readonly [name: string, part: unknown])[] | null = null;
+  for (let index = 0; index < names.length; index++) {
+    const name = names[index]!;
+    const field = fields[name];
+    const part = withSortedFields(field);
+    const isSame = Object.is(part, field) && (index === 0 || names[index - 1]! < name);
+    if (!isSame) entries ??= Object.entries(fields).slice(0, index);
+    entries?.push([name, part]);
+  }
+  return entries === null ? value : Object.fromEntries(entries.sort((one, other) => (one[0] < other[0] ? -1 : 1)));
+}
+
+function withSortedItems(items: readonly unknown[]): readonly unknown[] {
+  let copy: unknown[] | null = null;
+  for (let index = 0; index < items.length; index++) {
+    const part = withSortedFields(items[index]);
+    if (!Object.is(part, items[index])) (copy ??= items.slice())[index] = part;
+  }
+  return copy ?? items;
 }
