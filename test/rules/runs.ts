@@ -59,6 +59,13 @@ export const RUNS: readonly Removal[] = [
     replacement: "null",
   },
   {
+    without: "a connection refuses a call before it has submitted the earlier calls of its run",
+    file: "packages/net/src/server/client-connection.ts",
+    test: ARRIVAL_TEST,
+    anchor: "      this.#runs.submitAll();\n      return this.#refuse(",
+    replacement: "      return this.#refuse(",
+  },
+  {
     without: "the parts of a proposed run count as never proposed",
     file: `${LEADER}/pending-run.ts`,
     test: LEADER_TEST,

@@ -93,3 +93,10 @@ test("if a replica declines a run and refuses one of its calls at once, no later
   await clock.settle();
   assert.deepEqual([seen, client.takeShort()], [[1], ["2 OVERLOADED", "3 OVERLOADED", "4 OVERLOADED"]]);
 });
+
+test("no call overtakes a refused one although the connection has refused a later call of the same run", async () => {
+  const { clock, client, seen } = setUp({ takesRuns: false, refusesAtOnce: 1, limits: { inFlightMax: 3 } });
+  client.say(...[1, 2, 3, 4, 5].map((number) => callOf(number)));
+  await clock.settle();
+  assert.deepEqual([seen, client.takeShort()], [[], [1, 2, 3, 4, 5].map((id) => `${id} OVERLOADED`)]);
+});

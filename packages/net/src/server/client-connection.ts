@@ -314,7 +314,11 @@ export class ClientConnection {
     const { machine, command } = frame;
     // A client's own backlog must not keep out its renewals.
     const hasRoom = this.#hasRoom(command.length) || (isUrgent(machine, command) && this.#hasRoom(command.length, 2));
-    if (!hasRoom) return this.#refuse(frame, this.#createOverloadError("requests"));
+    if (!hasRoom) {
+      // The fence of this refusal would take the earlier calls of the run for retries, and fall.
+      this.#runs.submitAll();
+      return this.#refuse(frame, this.#createOverloadError("requests"));
+    }
     this.#addInFlight(frame.id, command.length);
     if (run !== null) return void run.frames.push(frame);
     this.sessions.set(frame.group, frame.session);
