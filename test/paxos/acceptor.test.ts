@@ -140,3 +140,10 @@ test("a node that votes in no ballot yet has no watermark above its chosen slots
   acceptor.advance();
   assert.equal(acceptor.acceptedTo, 0);
 });
+
+test("a promise keeps its votes, even if the host frees them while it waits for the disk", () => {
+  const vote = entryOf(1, LOW, 10);
+  const page = createVoter({ accepted: [vote] }).acceptor.createPromisePage(1);
+  (vote.bytes.buffer as ArrayBuffer).transfer(0);
+  assert.deepEqual(page.votes, [entryOf(1, LOW, 10)]);
+});

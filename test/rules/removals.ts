@@ -16,6 +16,7 @@ import { REVIEWS_OF_COMMANDS } from "./reviews.ts";
 import { RUNS } from "./runs.ts";
 import { SESSIONS } from "./sessions.ts";
 import { STANDBY } from "./standby.ts";
+import { FREED } from "./freed.ts";
 import { THRIFT } from "./thrift.ts";
 
 /** All removals, sorted by rule. */
@@ -34,6 +35,7 @@ export const REMOVALS: readonly Removal[] = [
   ...DAMAGE,
   ...BEHIND,
   ...THRIFT,
+  ...FREED,
   ...APPENDS,
   ...REVIEWS_OF_COMMANDS,
   ...LEASES,

@@ -1,8 +1,10 @@
 import type { Check } from "./check.ts";
 import { type Codec, SizeExceeded } from "./codec.ts";
+import { freeBytes, LARGE_BYTES_MIN } from "./free-bytes.ts";
 import { plainBytes } from "./plain-bytes.ts";
 import { copyOf } from "./small-copies.ts";
 import { decodeUtf8, isWellFormed } from "./utf8.ts";
+import { type Gap, TupleParts } from "./tuple-parts.ts";
 
 /**
  * A CBOR codec for fixed tuples, which writes each value in its shortest form. It encodes frames
@@ -43,6 +45,8 @@ let scratch: Uint8Array<ArrayBuffer> = new Uint8Array(4096);
 let view: DataView = new DataView(scratch.buffer);
 let writtenBytes = 0;
 let readBytes = 0;
+/** The large byte strings that were left out of `scratch`; null except in `encodeTupleInParts`. */
+let gaps: Gap[] | null = null;
 
 /**
  * Encodes a tuple of numbers, texts, byte strings, booleans, nulls and arrays. Throws `TypeError`
@@ -55,6 +59,17 @@ export function encodeTuple(value: unknown, bytesMax: number = Infinity): Uint8A
   const bytes = copyOf(scratch, 0, writtenBytes);
   if (scratch.length > 1 << 20) resizeScratch(4096, 0);
   return bytes;
+}
+
+/** Like `encodeTuple`, but does not copy large byte strings. If there are any, the result refers to them. */
+export function encodeTupleInParts(value: unknown): Uint8Array | TupleParts {
+  gaps = [];
+  try {
+    const rest = encodeTuple(value);
+    return gaps.length === 0 ? rest : new TupleParts(rest, gaps);
+  } finally {
+    gaps = null;
+  }
 }
 
 /**
@@ -97,6 +112,9 @@ function writeItems(items: readonly unknown[], count: number, depth: number, byt
       const { length } = value;
       writeHead(ARRAY, length);
       writeItems(value, length, depth + 1, bytesMax);
+    } else if (gaps !== null && value instanceof Uint8Array && value.length >= LARGE_BYTES_MIN.value) {
+      writeHead(BYTES, value.length);
+      gaps.push({ position: writtenBytes, bytes: value });
     } else if (value instanceof Uint8Array) {
       reserve(value.length, bytesMax);
       writeHead(BYTES, value.length);
@@ -185,6 +203,7 @@ function reserve(count: number, bytesMax: number): void {
 function resizeScratch(length: number, keptBytes: number): void {
   const grown = new Uint8Array(length);
   grown.set(scratch.subarray(0, keptBytes));
+  freeBytes(scratch);
   scratch = grown;
   view = new DataView(grown.buffer);
 }

@@ -13,7 +13,7 @@ export interface SocketEnd {
  */
 export interface SocketEvents {
   opened(): void;
-  /** A binary message. The socket owns the bytes: copy those that you keep. */
+  /** A binary message. The socket may free the bytes when this call returns: copy those that you keep. */
   message(bytes: Uint8Array): void;
   /** A message that was not encoded (see `Socket.handOver`). The receiver owns the frames. */
   frames?(frames: readonly unknown[]): void;
@@ -33,8 +33,11 @@ export interface Socket {
   /**
    * Sends one binary message. Its bytes must not change afterwards. The message is lost if the
    * socket is closing.
+   *
+   * @param onReleased - called at most once, when the socket needs the bytes no more. Without that call, they must
+   * never be freed. A socket that cannot tell ignores it.
    */
-  send(message: Uint8Array): void;
+  send(message: Uint8Array, onReleased?: () => void): void;
   /**
    * Sends copies of frames as one message, without encoding them. Only a socket inside the process can, and only for
    * some frames. Returns false if it has sent nothing.

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/base";
+import { type Clock, freeBytes, LARGE_BYTES_MIN } from "@quorate/base";
 import type { Socket } from "./socket.ts";
 
 /**
@@ -37,7 +37,7 @@ export interface TurnWriter<F> {
 export interface TurnWriterOptions<F> {
   readonly clock: Clock;
   readonly socket: Socket;
-  /** Encodes frames as one message. */
+  /** Encodes frames as one new message, which the writer frees after it was sent. */
   encode(frames: readonly F[]): Uint8Array;
   /**
    * Largest message in bytes. If the frames of a turn need more, they are sent in several messages.
@@ -118,7 +118,10 @@ class SocketWriter<F> implements TurnWriter<F> {
       queueOverflowed(queuedBytes);
       return;
     }
-    for (const message of messages) socket.send(message);
+    for (const message of messages) {
+      if (message.length < LARGE_BYTES_MIN.value) socket.send(message);
+      else socket.send(message, () => freeBytes(message));
+    }
     this.#options.flushed?.();
   }
 
@@ -136,6 +139,7 @@ class SocketWriter<F> implements TurnWriter<F> {
     const { encode, messageBytesMax } = this.#options;
     const message = encode(frames);
     if (message.length <= messageBytesMax || frames.length === 1) return [message];
+    freeBytes(message);
     const half = frames.length >> 1;
     return [...this.#encodeMessages(frames.slice(0, half)), ...this.#encodeMessages(frames.slice(half))];
   }

@@ -191,6 +191,10 @@ class PaxosEngine implements Engine, EngineActions {
     this.deliverLoopback();
   }
 
+  get firstHeldSlot(): number {
+    return this.core.votes.firstSlot;
+  }
+
   checkpointed(slot: number): void {
     this.core.learner.forgetMembershipsBelow(slot);
   }

@@ -117,6 +117,12 @@ export interface Engine {
   persisted(seq: number, unit: number): void;
   /** Reports that the host has applied every slot up to `slot`. */
   applied(slot: number): void;
+  /**
+   * No later output has the bytes of a vote below this slot, except in a message that was already waiting for `output`.
+   *
+   * @hidden
+   */
+  readonly firstHeldSlot: number;
   /** Reports that a durable checkpoint covers every slot up to `slot`. */
   checkpointed(slot: number): void;
   /**

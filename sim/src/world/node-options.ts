@@ -12,6 +12,7 @@ import {
 import type { NetLimits } from "@quorate/net";
 import { ENGINE_DEFAULTS, type EngineLimits } from "@quorate/paxos";
 import { limitsOfPart, type LowLimits } from "./facts/low-limits.ts";
+import { FREEING_CACHE_BYTES, freesEntries } from "./kept-entries.ts";
 import type { ListeningSide } from "./socket-pair.ts";
 
 type AssembleNodeOptions = Parameters<typeof assembleNode>[0];
@@ -82,7 +83,8 @@ export function hostLimitsOf(
   electionTimeoutMs: number = ELECTION_TIMEOUT_MS,
   engineLimits: NodeOptions["engineLimits"] = {},
 ): AssembleNodeOptions["hostLimits"] {
-  const limits = { ...LOG_LIMITS, ...WAL_DEFAULTS, ...SNAPSHOT_DEFAULTS, ...SMALL_FILES, ...changed };
+  const cache = freesEntries() ? { cacheBytesMax: FREEING_CACHE_BYTES } : {};
+  const limits = { ...LOG_LIMITS, ...WAL_DEFAULTS, ...SNAPSHOT_DEFAULTS, ...SMALL_FILES, ...cache, ...changed };
   const engine = { ...ENGINE_DEFAULTS, limits: { ...ENGINE_DEFAULTS.limits, ...engineLimits } };
   const protocol = { ...engine, electionTimeoutMs, heartbeatMs: electionTimeoutMs / 6 };
   return { limits, walLimits: limits, snapshotLimits: limits, protocol };

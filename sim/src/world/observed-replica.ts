@@ -3,10 +3,12 @@ import type { ReplicaObserver, SnapshotHead } from "@quorate/log";
 import type { Composite, Settlement } from "@quorate/machine";
 import type { DurableState, Engine, Entry, Member, Output } from "@quorate/paxos";
 import type { Observer } from "./facts/observer.ts";
+import { freesEntries, keptEntry, keptOutput } from "./kept-entries.ts";
 import { probePromise } from "./probe-promise.ts";
 
 /** Passes the events of one process's replica on to the observers of the run. */
 export class ObservedReplica implements ReplicaObserver {
+  readonly keptEntryBytesMax: number = freesEntries() ? 0 : Infinity;
   readonly #node: number;
   readonly #group: number;
   readonly #observer: Observer;
@@ -35,7 +37,7 @@ export class ObservedReplica implements ReplicaObserver {
   }
 
   output(output: Output, nowMs: number): void {
-    this.#observer.output(this.#node, output, nowMs, this.#group);
+    this.#observer.output(this.#node, keptOutput(output), nowMs, this.#group);
     const { leader, openBallot, promised, chosenTo } = output;
     if (chosenTo > this.#chosenTo) {
       this.#chosenTo = chosenTo;
@@ -60,7 +62,7 @@ export class ObservedReplica implements ReplicaObserver {
     this.state = composite;
     if (this.step.slot === entry.slot)
       for (const outcome of this.step.outcomes.splice(0)) this.#observer.settled(this.#node, ...outcome, this.#group);
-    this.#observer.applied(this.#node, entry, tookEffect, composite, this.#group);
+    this.#observer.applied(this.#node, keptEntry(entry), tookEffect, composite, this.#group);
   }
 
   checkpointing(head: SnapshotHead, composite: Composite): void {

@@ -1,5 +1,6 @@
 import type { PeerMessage, Transport } from "@quorate/log";
 import type { Sender } from "@quorate/paxos";
+import { keptMessage } from "./kept-entries.ts";
 
 /** Wraps a transport and reports every message as it is sent. */
 export function observedTransport(
@@ -7,8 +8,9 @@ export function observedTransport(
   sent: (sender: Sender, to: readonly number[], message: PeerMessage, group: number) => void,
 ): Transport {
   return {
+    copiesBytes: transport.copiesBytes === true,
     send: (group, sender, to, message) => {
-      sent(sender, to, message, group);
+      sent(sender, to, keptMessage(message), group);
       transport.send(group, sender, to, message);
     },
     announce: (sender, announcement) => transport.announce(sender, announcement),

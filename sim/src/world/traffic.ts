@@ -54,6 +54,7 @@ export class Traffic {
 
   wrapTransport(transport: Transport, to: End, process: Process, endOf: (node: number) => End): Transport {
     return {
+      copiesBytes: transport.copiesBytes === true,
       announce: (sender, announcement) => transport.announce(sender, announcement),
       send: (group, sender, nodes, message) => transport.send(group, sender, nodes, message),
       endTurn: () => transport.endTurn(),

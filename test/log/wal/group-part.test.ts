@@ -70,3 +70,25 @@ test("a checkpoint that is tried again and again vouches once, so it does not fi
   const unit = vouch(1);
   assert.deepEqual([vouch(1), vouch(2)], [unit, unit + 1]);
 });
+
+test("an entry that leaves the cache is freed only if it was released, and no reader has ever got it", () => {
+  const length = 9_000;
+  const log = new Process(null, { ...SMALL, segmentBytes: 1 << 17, unitBytesMax: 1 << 16, cacheBytesMax: 50_000 });
+  const part = log.opened.wal.group(1);
+  const vote = (slot: number, ballot = 5) => accepted(slot, ballot, String(slot % 10).repeat(length));
+  const [released, kept, readBefore, readAfter, replaced] = [1, 2, 3, 4, 5].map((slot) => vote(slot));
+  log.write(1, released, kept, readBefore, readAfter, replaced);
+  log.read(1, 3, 3);
+  for (const { entry } of [released, readBefore, readAfter]) part.release(entry);
+  log.read(1, 4, 4);
+  const replacing = vote(5, 6);
+  log.write(1, replacing);
+  part.release(replaced.entry);
+  for (let slot = 6; slot <= 11; slot++) log.write(1, vote(slot));
+  const records = [released, kept, readBefore, readAfter, replaced, replacing];
+  assert.deepEqual(
+    records.filter(({ entry }) => entry.bytes.buffer.detached),
+    [released],
+  );
+  assert.deepEqual(log.read(1, 1, 1)[0].bytes, vote(1).entry.bytes);
+});

@@ -132,3 +132,43 @@ test("a peer that has shown no certificate is not heard", async (t) => {
     assert.deepEqual(log, expected);
   }
 });
+
+test("the bytes of a message are released only after a write that has succeeded", () => {
+  const { written, socket } = wrap();
+  const released: string[] = [];
+  for (const name of ["failed", "written"]) socket.send(GARBAGE, () => released.push(name));
+  assert.deepEqual(released, []);
+  written[0](new Error("the connection broke"));
+  written[1](null);
+  assert.deepEqual(released, ["written"]);
+});
+
+test("messages of all sizes arrive intact, although their chunks and they are freed", async (t) => {
+  const lengths = [300_000, 1, 65_536, 65_526, 9_000, 9_000, 40_000, 1_000_000, 0, 200_000, 5];
+  const messages = lengths.map((length, index) => new Uint8Array(length).map((_, at) => at * 31 + index));
+  const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
+  t.after(() => server.close());
+  await once(server, "listening");
+  const [chunks, views, copies] = [[], [], []];
+  const { promise: ended, resolve: closed } = Promise.withResolvers();
+  server.on("connection", (socket, { socket: stream }) => {
+    const message = (bytes) => (views.push(bytes), copies.push(new Uint8Array(bytes)));
+    wrapNodeSocket(socket, { ...eventsInto([]), message, closed }, stream);
+    stream.on("data", (chunk) => chunks.push(chunk));
+  });
+  const sender = new WebSocket(`ws://127.0.0.1:${server.address().port}`);
+  await once(sender, "open");
+  for (const message of messages) sender.send(message);
+  // A control frame may come between the fragments of a message.
+  sender.send(messages[0].subarray(0, 200_000), { fin: false });
+  sender.ping();
+  sender.send(messages[0].subarray(200_000));
+  sender.close();
+  await ended;
+  assert.deepEqual(copies, [...messages, messages[0]]);
+  assert.ok(views[0].buffer.detached, "a large message is freed");
+  assert.ok(
+    chunks.some((chunk) => chunk.buffer.detached),
+    "consumed chunks are freed",
+  );
+});

@@ -216,3 +216,18 @@ test("the host hears that a linked peer's process has ended", async () => {
   dialled.at(-1).end({ refused: true });
   assert.deepEqual(refused, [3]);
 });
+
+test("a large frame is freed only when the sockets of all its peers have released it", () => {
+  const { transport, link } = setUp();
+  const sends = [];
+  for (const socket of [link(3), link(4)]) socket.send = (frame, release) => sends.push({ frame, release });
+  const bytes = new Uint8Array(10_000).fill(7);
+  const message = { kind: "snapshot-chunk", slot: 3, position: 0, bytesTotal: bytes.length, checksum: 1, bytes };
+  transport.send(1, senderOf(2), [3, 4], message);
+  transport.endTurn();
+  const [three, four] = sends;
+  three.release();
+  assert.deepEqual(decodePeerFrame(four.frame, 2)[0].message.bytes, bytes);
+  four.release();
+  assert.deepEqual([four.frame.buffer.detached, bytes.buffer.detached], [true, false]);
+});

@@ -1,6 +1,7 @@
 import { LogRetention } from "../replica/context/log-retention.ts";
 import type { ReplicaContext } from "../replica/context/replica-context.ts";
 import { isLasting, NO_SHORTAGE, type Shortage } from "../shortage.ts";
+import type { Transport } from "../transport/transport.ts";
 import type { GroupsContext } from "./groups-context.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { Identity } from "./identity.ts";
@@ -70,6 +71,7 @@ export function createReplicaContext(
     joinWave: () => context.waves.add(group),
     upgradesAutomatically,
     observer: observer ?? null,
+    sharedEntryBytesMax: findSharedEntryBytesMax(transport, observer),
     ...groupFields,
   };
 }
@@ -103,4 +105,9 @@ function createRetention(
     hasLastingShortage: (peer) => isLasting(context.space.shortage) || isLasting(context.directory.diskOf(peer)),
     awaitedMembers: () => (context.pressure().mayHoldEntries && !wal.hasDamagedSegment ? otherMembers() : []),
   });
+}
+
+function findSharedEntryBytesMax(transport: Transport, observer: ReplicaOptions["observer"]): number {
+  if (transport.copiesBytes !== true) return Infinity;
+  return observer === undefined ? 0 : (observer.keptEntryBytesMax ?? Infinity);
 }

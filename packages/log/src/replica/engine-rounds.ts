@@ -5,6 +5,7 @@ import type { Applier } from "./apply/applier.ts";
 import type { Audits } from "./audit/audits.ts";
 import type { Batcher } from "./requests/batcher.ts";
 import type { Counters } from "./context/counters.ts";
+import type { EntryRelease } from "./engine/entry-release.ts";
 import type { EngineView } from "./engine/engine-view.ts";
 import type { ApplyQueue } from "./apply/apply-queue.ts";
 import type { Health } from "./apply/health.ts";
@@ -43,6 +44,7 @@ export interface RoundParts {
   readonly audits: Audits;
   readonly logClock: LogClock;
   readonly entrySupplier: EntrySupplier;
+  readonly entryRelease: EntryRelease;
   readonly upgrades: Upgrades;
   readonly counters: Counters;
 }
@@ -153,6 +155,7 @@ export class EngineRounds {
     const output = engine.output();
     context.observer?.output(output, nowMs);
     dispatcher.dispatch(output);
+    this.#parts.entryRelease.outputDispatched();
     view.update(output, nowMs);
     this.#handleEvents(output);
     const openBallotBefore = batcher.openBallot;

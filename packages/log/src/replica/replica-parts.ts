@@ -10,6 +10,7 @@ import { Counters } from "./context/counters.ts";
 import { DigestExchange } from "./audit/digest-exchange.ts";
 import { Digests } from "./audit/digests.ts";
 import { EngineRounds } from "./engine-rounds.ts";
+import { EntryRelease } from "./engine/entry-release.ts";
 import { EngineView } from "./engine/engine-view.ts";
 import { EntryIntake } from "./engine/entry-intake.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply/apply-queue.ts";
@@ -89,6 +90,7 @@ export function createReplicaParts(
   const membershipHistory = new MembershipHistory(durable.memberships);
   const requests = new PendingRequests(callbacks);
   const digests = new Digests(limits.digestSlots);
+  const entryRelease = new EntryRelease(context, engine);
   const handleAppliedEntry = (entry: Entry, tookEffect: boolean): void => {
     if (entry.kind === "members") checkpoints.membersApplied(entry.slot);
     if (entry.kind === "batch" && entry.origin === batcher.openBallot) batcher.batchApplied(tookEffect);
@@ -96,6 +98,7 @@ export function createReplicaParts(
     if (entry.kind === "batch" && tookEffect) {
       doubts.batchApplied(entry);
       audits.batchApplied(entry);
+      entryRelease.batchApplied(entry, applier.composite);
     }
     repair.entryApplied(entry.slot);
     observer?.applied(entry, tookEffect, applier.composite);
@@ -137,7 +140,7 @@ export function createReplicaParts(
   const keepers = createStateKeepers(stateParts, durable);
   const { checkpoints, queue, repair, doubts } = keepers;
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });
-  const rounds = new EngineRounds({ ...stateParts, queue, logClock, entrySupplier, upgrades });
+  const rounds = new EngineRounds({ ...stateParts, queue, logClock, entrySupplier, entryRelease, upgrades });
   const shortcut = new Shortcut(context, engine);
   const memoryPause = new MemoryPause({ context, engine, view, applier, queue, checkpoints, shortcut });
   const serving = { admission, rounds, entrySupplier, fullDisk, memoryPause, shortcut, upgrades };

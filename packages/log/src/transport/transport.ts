@@ -280,6 +280,13 @@ export type PeerMessage =
  */
 export interface Transport {
   /**
+   * Promises that the transport uses no bytes of a sent message after `endTurn`, and that each byte string of a received
+   * message belongs to the receiver alone. Only then does the node free the memory of entries.
+   *
+   * @hidden
+   */
+  readonly copiesBytes?: boolean;
+  /**
    * Sends `announcement` to all peers, and from now on as the first message of each new link.
    *
    * While a link lasts, an announcement is never lost, unlike other messages. A peer receives it

@@ -1,3 +1,4 @@
+import { freeBytes } from "@quorate/base";
 import { ENTRY_OVERHEAD_BYTES } from "@quorate/paxos";
 import type { IndexedEntry } from "./slot-index.ts";
 
@@ -15,7 +16,7 @@ export class EntryCache {
 
   /**
    * Adds a durable entry that still has its payload. May drop the payloads of older entries, or of
-   * this one.
+   * this one, and frees those that their replica has released.
    */
   add(indexed: IndexedEntry): void {
     this.#queue.push(indexed);
@@ -24,6 +25,7 @@ export class EntryCache {
       const oldest = this.#queue[this.#oldestIndex]!;
       this.#oldestIndex += 1;
       this.#bytes -= ENTRY_OVERHEAD_BYTES + oldest.payloadBytes;
+      if (oldest.user === "nobody") freeBytes(oldest.entry!.bytes);
       oldest.entry = null;
     }
     if (this.#oldestIndex > 1_024 && this.#oldestIndex * 2 > this.#queue.length) {

@@ -19,7 +19,7 @@ import { RecordType } from "./format.ts";
 import type { GroupSummary } from "./group-summary.ts";
 import { type LostRecord, type StoredRecord, type TrimRecord } from "./record-codec.ts";
 import { FAULTY_SLOTS_MAX } from "./record-payload.ts";
-import type { SlotIndex } from "./slot-index.ts";
+import { lendEntry, type SlotIndex } from "./slot-index.ts";
 import type { LastWrite } from "./witness.ts";
 
 /** A durable fact: its record, and the segment that contains the record. */
@@ -415,7 +415,9 @@ export class GroupFacts {
     for (const slot of faulty) if (slot <= knownChosenTo) index.delete(slot);
     const accepted: Entry[] = [];
     let firstUnrecordedChangeSlot = Number.POSITIVE_INFINITY;
-    for (const { slot, entry } of index.values()) {
+    for (const indexed of index.values()) {
+      const { slot } = indexed;
+      const entry = lendEntry(indexed);
       if (slot <= base || entry === null) continue;
       must(slot > knownChosenTo || !this.#faulty.has(slot), "a faulty slot that is chosen shows no older vote");
       accepted.push(entry);

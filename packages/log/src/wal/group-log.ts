@@ -32,6 +32,11 @@ export interface GroupLog {
    * first entry, at one that the log has dropped during the read, or if the log was closed.
    */
   entries(slotFrom: number, slotTo: number, bytesMax: number, done: Done<readonly Entry[]>): void;
+  /**
+   * Promises that the caller, which has appended `entry`, uses its bytes no more after this turn, and has shared them with
+   * nobody. The log may free them in a later turn.
+   */
+  release(entry: Entry): void;
   /** Records that the entries of these slots, as they were appended last, are the chosen ones (rule 62). */
   vouchFor(from: number, to: number): void;
   /** Returns the slot above which the log has no unchosen vote up to `snapshotSlot`. It need not have the entries. */

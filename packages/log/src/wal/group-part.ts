@@ -8,7 +8,7 @@ import type { GroupLog } from "./group-log.ts";
 import type { OpenSegments } from "./open-segments.ts";
 import type { GroupSummary } from "./group-summary.ts";
 import { prepareRecord, type RecordToWrite, type StoredRecord } from "./record-codec.ts";
-import type { IndexedEntry, SlotIndex } from "./slot-index.ts";
+import { type IndexedEntry, lendEntry, type SlotIndex } from "./slot-index.ts";
 import type { WriteBacklog } from "./write-backlog.ts";
 
 /** What the groups of one log share. */
@@ -111,10 +111,15 @@ export class GroupPart implements GroupLog, CommitListener {
       segments.read(this.group, wanted, done);
       return;
     }
-    const entries = wanted.map((indexed) => indexed.entry!);
+    const entries = wanted.map((indexed) => lendEntry(indexed)!);
     runLater(() => {
       done(null, entries);
     });
+  }
+
+  release(entry: Entry): void {
+    const indexed = this.index.get(entry.slot);
+    if (indexed?.entry === entry && indexed.user === "replica") indexed.user = "nobody";
   }
 
   vouchFor(from: number, to: number): void {

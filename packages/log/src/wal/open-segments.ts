@@ -6,7 +6,7 @@ import { RECORD_HEADER_BYTES, segmentPath } from "./format.ts";
 import { getRecord, recordBytesOf } from "./record-codec.ts";
 import { fileOffset, type SegmentContent } from "./sector-stamp.ts";
 import { readContent, type Segment } from "./segment.ts";
-import type { IndexedEntry } from "./slot-index.ts";
+import { type IndexedEntry, lendEntry } from "./slot-index.ts";
 
 /** Records at most this many bytes apart are fetched in one read. */
 const READ_GAP_BYTES_MAX = 64 * 1024;
@@ -86,7 +86,7 @@ export class OpenSegments {
    * was removed meanwhile. Fails with `LOG_CORRUPT` if the first entry is damaged.
    */
   read(group: number, wanted: readonly IndexedEntry[], done: Done<readonly Entry[]>): void {
-    const entries: (Entry | null)[] = wanted.map((indexed) => indexed.entry);
+    const entries: (Entry | null)[] = wanted.map(lendEntry);
     const next = (from: number): void => {
       let first = from;
       while (first < wanted.length && entries[first] !== null) first++;

@@ -24,6 +24,20 @@ export interface IndexedEntry {
    * disk.
    */
   entry: Entry | null;
+  /**
+   * Who may use the bytes of `entry`, besides the log. Only bytes that nobody may use are freed.
+   *
+   * - `replica`: the replica that has appended it.
+   * - `nobody`: that replica has released it.
+   * - `unknown`: the log has lent it to a reader, or has recovered it. This never changes.
+   */
+  user: "replica" | "nobody" | "unknown";
+}
+
+/** Returns the entry if it is in memory. The caller may keep it. */
+export function lendEntry(indexed: IndexedEntry): Entry | null {
+  indexed.user = "unknown";
+  return indexed.entry;
 }
 
 /** The votes of one group in one segment. */
@@ -129,6 +143,7 @@ export class SlotIndex {
       offset: 0,
       olderSegment: older === undefined ? 0 : older.segment === 0 ? older.olderSegment : older.segment,
       entry,
+      user: "replica",
     };
     if (older !== undefined) this.#updateVoteCount(older, -1);
     this.#bySlot.set(entry.slot, indexed);

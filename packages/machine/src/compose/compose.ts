@@ -18,7 +18,7 @@
 import { argument, ignoreRejection, namedLimits, type RequestId, shareReplacements } from "@quorate/base";
 import { type ActiveMachine, ActiveMachines } from "../step/active-machines.ts";
 import { answerQuery, openWatch } from "../step/answers.ts";
-import { type Activation, decodeBatch } from "../contract/batch.ts";
+import { type Activation, decodeBatch, hasActivations } from "../contract/batch.ts";
 import { applyBatch, type OnReply } from "../step/apply-batch.ts";
 import { decodeCommand, keyOfEncoded } from "../step/command-decoding.ts";
 import {
@@ -27,6 +27,7 @@ import {
   composeSettings,
   type ComposeSettings,
 } from "../step/compose-options.ts";
+import { isHandWritten } from "../step/hand-written.ts";
 import { BatchReviewer } from "../step/review.ts";
 import { belongsToApplication } from "../stops/stop-table.ts";
 import { Step } from "../step/step.ts";
@@ -226,6 +227,11 @@ class ComposedMachine implements Composite {
     if (!(this.revision >= revisionBefore))
       throw new Error(`the revision went from ${revisionBefore} to ${this.revision}`);
     if (replay.refusal !== null) throw replay.refusal;
+  }
+
+  /** A hand-written codec that keeps a view breaks its contract, but must not lose data for it. A restore may keep its image. */
+  keepsNoViewOf(batch: Uint8Array): boolean {
+    return !hasActivations(batch) && !this.#definitions.some(isHandWritten);
   }
 
   query(machine: string, query: Uint8Array, waitsUpTo: number = 0): Uint8Array {

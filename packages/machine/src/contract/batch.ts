@@ -56,9 +56,14 @@ export function noteActivation(note: Uint8Array): Activation {
   return { machine: NOTE_MACHINE, version: 1, image: note };
 }
 
+/** Whether a batch has more than commands: an activation, a note or a review. */
+export function hasActivations(batch: Uint8Array): boolean {
+  return isActivating(batch[0]!);
+}
+
 /** Returns the note in a batch (see `noteActivation`); null if it has none. */
 export function findNote(batch: Uint8Array): Uint8Array | null {
-  return isActivating(batch[0]!) ? (decodeAll(batch).activations.find(isNote)?.image ?? null) : null;
+  return hasActivations(batch) ? (decodeAll(batch).activations.find(isNote)?.image ?? null) : null;
 }
 
 function isNote({ machine, image }: Activation): boolean {
@@ -181,8 +186,8 @@ export function encodeBatch(
 }
 
 /**
- * Decodes a batch. Commands and images are views into `bytes`: copy those that you keep, or they
- * retain all of `bytes` in memory.
+ * Decodes a batch. Commands and images are views into `bytes`: copy those that you keep, because
+ * the node frees a large batch some time after its step.
  *
  * @throws QuorateError `LOG_CORRUPT` for bytes that `encodeBatch` cannot have made.
  */

@@ -129,6 +129,12 @@ export interface Composite {
   readonly stops?: MachineStops;
   /** Decides which commands of a batch are valid. Absent or null if the program has no machine of the application. */
   readonly reviewer?: Reviewer | null;
+  /**
+   * Whether it is certain that no view of `batch` outlives its `step`. The node may then free the batch.
+   *
+   * @hidden
+   */
+  keepsNoViewOf?(batch: Uint8Array): boolean;
   /** Whether the leader must give each batch a date (see `Batch.dateMs`). */
   readonly needsDates?: boolean;
   /** Rises whenever the state of a machine in `ComposeOptions.auditedOften` may have changed. */

@@ -62,7 +62,7 @@ export function beginRestore<S extends Shape>(
   return withUniformResult(begin, ["push", "end"], log)() as Restore<StateMachine<S>>;
 }
 
-function isHandWritten<S extends Shape>(definition: ExtendedDefinition<S>): boolean {
+export function isHandWritten<S extends Shape>(definition: ExtendedDefinition<S>): boolean {
   return belongsToApplication(definition.name) && !hasImmutableStates(definition as ExtendedDefinition);
 }
 

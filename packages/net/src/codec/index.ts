@@ -15,6 +15,7 @@ export {
 export {
   decodePeerFrame,
   decodePeerHello,
+  type EncodedItem,
   encodePeerHello,
   encodePeerMessage,
   encodeSender,

@@ -1,4 +1,4 @@
-import { encodeTuple, expectInt } from "@quorate/base";
+import { encodeTuple, encodeTupleInParts, expectInt, type TupleParts } from "@quorate/base";
 import type { PeerMessage } from "@quorate/log";
 import { NODE_MAX, type Sender } from "@quorate/paxos";
 import {
@@ -38,12 +38,16 @@ export interface PeerHello {
 
 const KNOWN_TAGS: ReadonlySet<number> = new Set(Object.values(PeerTag));
 
+/** The bytes of an item. One with large byte strings has parts, so that these are copied only into its frame. */
+export type EncodedItem = Uint8Array | TupleParts;
+
 /**
  * Encodes a message as an item of a frame. The same item can be sent to several peers. In each
- * frame, an item from {@link encodeSender} must come before it.
+ * frame, an item from {@link encodeSender} must come before it. The bytes in the message must not change until
+ * the item is joined.
  */
-export function encodePeerMessage(message: PeerMessage): Uint8Array {
-  return encodeTuple(peerMessageConversion.encode(message));
+export function encodePeerMessage(message: PeerMessage): EncodedItem {
+  return encodeTupleInParts(peerMessageConversion.encode(message));
 }
 
 /** Encodes the item that names the sender and the group of the messages after it in the frame. */
@@ -57,7 +61,7 @@ export function encodeSender(group: number, sender: Sender): Uint8Array {
  *
  * @param greeting - encoded items to send right after the hello, in the same frame.
  */
-export function encodePeerHello(hello: PeerHello, greeting: readonly Uint8Array[] = []): Uint8Array {
+export function encodePeerHello(hello: PeerHello, greeting: readonly EncodedItem[] = []): Uint8Array {
   const item = encodeTuple([PeerTag.hello, hello.cluster, hello.node, hello.incarnation, hello.credential]);
   return joinItems([item, ...greeting]);
 }
@@ -82,7 +86,7 @@ export function decodePeerHello(frame: Uint8Array): PeerHello {
 }
 
 /** Joins encoded items into one frame. */
-export function joinItems(items: readonly Uint8Array[]): Uint8Array {
+export function joinItems(items: readonly EncodedItem[]): Uint8Array {
   const head = encodeFrameHead(items.length);
   let length = head.length;
   for (const item of items) length += item.length;
@@ -90,7 +94,8 @@ export function joinItems(items: readonly Uint8Array[]): Uint8Array {
   frame.set(head, 0);
   let position = head.length;
   for (const item of items) {
-    frame.set(item, position);
+    if (item instanceof Uint8Array) frame.set(item, position);
+    else item.copyTo(frame, position);
     position += item.length;
   }
   return frame;

@@ -2,11 +2,12 @@ import dns from "node:dns";
 import type { LookupFunction } from "node:net";
 import type { Readable } from "node:stream";
 import type { PeerCertificate } from "node:tls";
-import { QuorateError } from "@quorate/base";
+import { freeBytes, QuorateError } from "@quorate/base";
 import { WebSocket } from "ws";
 import { SUB_PROTOCOL } from "../codec/tags.ts";
 import { requireNodeCertificate } from "./certified-peer.ts";
 import { isLoopback } from "./loopback.ts";
+import { ReadChunks } from "./read-chunks.ts";
 import { type CertificateOwner, type NodeTls, readOwner } from "./tls.ts";
 import { fitReason, type OpenSocket, type Socket, type SocketEvents } from "../socket.ts";
 
@@ -27,6 +28,9 @@ const DEFAULT_LOOKUP: LookupFunction | undefined = process.versions["bun"] === u
  * authorities instead. Its own option `tls` does not help, because it does not compare an IP address with the certificate.
  */
 const IGNORES_CERTIFICATES = process.versions["bun"] !== undefined && !("setSocket" in WebSocket.prototype);
+
+/** The `ws` of Bun has another parser, and nothing says how long that uses a chunk. */
+const FREES_CHUNKS = process.versions["bun"] === undefined;
 
 /** Options of {@link nodeSocket}. */
 export interface NodeSocketOptions {
@@ -79,6 +83,7 @@ export function nodeSocket(options: NodeSocketOptions): OpenSocket {
         maxPayload: options.frameBytesMax,
         handshakeTimeout: options.connectMs,
         skipUTF8Validation: true,
+        allowSynchronousEvents: true,
         ...CLOSE_LIMIT,
         ...(lookup === undefined ? {} : { lookup }),
         ...(options.skipsMasking || isHiddenFromProxies(url)
@@ -117,19 +122,26 @@ function isRefused(error: SystemError | null): boolean {
 }
 
 /**
- * Wraps a socket of the `ws` package, dialled or accepted, as a {@link Socket}.
+ * Wraps a socket of the `ws` package, dialled or accepted, as a {@link Socket}. It needs the options
+ * `allowSynchronousEvents: true` and `perMessageDeflate: false`, with which it parses each chunk at once.
  *
  * @param accepted - the connection under an accepted socket. Without it, that socket never reports `receiving`.
  */
 export function wrapNodeSocket(socket: WebSocket, events: SocketEvents, accepted?: Readable): Socket {
   let failure: SystemError | null = null;
   let hasChunkEndedFrame = false;
+  const chunks = FREES_CHUNKS ? new ReadChunks() : null;
   const noteFrame = (): void => {
     hasChunkEndedFrame = true;
     events.alive();
   };
+  const noteControlFrame = (): void => {
+    chunks?.forget();
+    noteFrame();
+  };
   // `ws` has added its listener first, so it has parsed the chunk by now.
-  const noteChunk = (): void => {
+  const noteChunk = (chunk: Uint8Array): void => {
+    if (socket.readyState === WebSocket.OPEN) chunks?.add(chunk);
     if (!hasChunkEndedFrame && socket.readyState === WebSocket.OPEN) events.receiving?.();
     hasChunkEndedFrame = false;
   };
@@ -140,13 +152,15 @@ export function wrapNodeSocket(socket: WebSocket, events: SocketEvents, accepted
   );
   socket.binaryType = "nodebuffer";
   socket.on("open", () => events.opened());
-  socket.on("pong", noteFrame);
-  socket.on("ping", noteFrame);
+  socket.on("pong", noteControlFrame);
+  socket.on("ping", noteControlFrame);
   socket.on("message", (data, isBinary) => {
     if (socket.readyState !== WebSocket.OPEN) return;
     noteFrame();
-    if (isBinary && data instanceof Uint8Array) events.message(data);
-    else socket.close(4000, "frames are binary");
+    if (!isBinary || !(data instanceof Uint8Array)) return socket.close(4000, "frames are binary");
+    events.message(data);
+    chunks?.messageEnded();
+    freeBytes(data);
   });
   socket.on("error", (error: SystemError) => {
     failure ??= error;
@@ -178,12 +192,17 @@ class NodeSocket implements Socket {
     return this.#socket.bufferedAmount;
   }
 
-  send(message: Uint8Array): void {
+  send(message: Uint8Array, onReleased?: () => void): void {
     if (this.#socket.readyState !== WebSocket.OPEN) return;
     // With a callback, Node's streams schedule a tick after each write.
-    if (this.#events.ignoresDrained === true) return this.#socket.send(message);
+    if (this.#events.ignoresDrained === true && onReleased === undefined) return this.#socket.send(message);
     this.#unsentMessages += 1;
-    this.#socket.send(message, this.#handleSent);
+    if (onReleased === undefined) return this.#socket.send(message, this.#handleSent);
+    this.#socket.send(message, (error) => {
+      // Only a completed write proves that the system reads the bytes no more.
+      if (!error) onReleased();
+      this.#handleSent();
+    });
   }
 
   ping(): void {

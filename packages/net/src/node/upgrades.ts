@@ -21,6 +21,7 @@ const WEBSOCKET_OPTIONS = {
   noServer: true,
   perMessageDeflate: false,
   skipUTF8Validation: true,
+  allowSynchronousEvents: true,
   clientTracking: false,
   handleProtocols: (offered: Set<string>): string | false => (offered.has(SUB_PROTOCOL) ? SUB_PROTOCOL : false),
 } as const;

@@ -3,6 +3,7 @@ import { choosePauseMs } from "@quorate/client";
 import {
   decodePeerFrame,
   decodePeerHello,
+  type EncodedItem,
   encodePeerHello,
   type PeerHello,
   type ReceivedMessage,
@@ -32,7 +33,7 @@ export interface PeerLinkOptions {
   /** Returns the incarnation of this node; 0 if not known. */
   readonly incarnation: () => number;
   /** Returns encoded items to send right after the hello, in the same frame. */
-  readonly firstItems: () => readonly Uint8Array[];
+  readonly firstItems: () => readonly EncodedItem[];
   /** Returns a first frame from which the peer learns no address. */
   readonly encodeProbe: () => Uint8Array;
   /** Returns a refusal if the peer announces another cluster, or a release that is too old. */
@@ -188,14 +189,14 @@ export class PeerLink {
     this.connectNow();
   }
 
-  /** Sends a frame. Drops it if the link is not open, or if too many bytes are queued. */
-  send(frame: Uint8Array): void {
+  /** Sends a frame. Drops it if the link is not open, or if too many bytes are queued. See `Socket.send`. */
+  send(frame: Uint8Array, onReleased?: () => void): void {
     const { limits, counters } = this.#options;
     if (!this.#isOpen || this.#socket === null) return counters.add("frames-lost-without-link");
     if (this.#socket.queuedBytes + frame.length > limits.peerQueueBytesMax && this.#socket.queuedBytes > 0) {
       return counters.add("frames-shed-by-slow-peer");
     }
-    this.#socket.send(frame);
+    this.#socket.send(frame, onReleased);
   }
 
   /**

@@ -1,9 +1,10 @@
-import type { Clock } from "@quorate/base";
+import { type Clock, freeBytes, LARGE_BYTES_MIN } from "@quorate/base";
 import type { Announcement, NodeAddress, PeerMessage, Transport } from "@quorate/log";
 import type { Sender } from "@quorate/paxos";
 import {
   decodePeerFrame,
   decodePeerHello,
+  type EncodedItem,
   encodePeerHello,
   encodePeerMessage,
   encodeSender,
@@ -117,6 +118,7 @@ export function createPeerTransportOver(options: PeerTransportOptions): PeerTran
 }
 
 class WebSocketTransport implements PeerTransport {
+  readonly copiesBytes = true;
   readonly #self: OwnIdentity;
   readonly #clock: Clock;
   readonly #limits: NetLimits;
@@ -155,7 +157,7 @@ class WebSocketTransport implements PeerTransport {
    * The first frame on each new link contains them after the hello. Empty until `announce` is
    * called.
    */
-  #greeting: readonly Uint8Array[] = [];
+  #greeting: readonly EncodedItem[] = [];
 
   constructor(options: PeerTransportOptions) {
     const { cluster, node, peers, clock, seed, credential = "" } = options;
@@ -287,7 +289,7 @@ class WebSocketTransport implements PeerTransport {
   }
 
   send(group: number, sender: Sender, to: readonly number[], message: PeerMessage): void {
-    let item: Uint8Array | null = null;
+    let item: EncodedItem | null = null;
     for (const node of to) {
       const peer = this.#peers.get(node);
       if (peer === undefined) {
@@ -308,20 +310,20 @@ class WebSocketTransport implements PeerTransport {
   }
 
   endTurn(): void {
-    let frameItems: readonly Uint8Array[] = [];
-    let frame: Uint8Array | null = null;
+    let frame: SharedFrame | null = null;
     for (const peer of this.#peers.values()) {
       if (peer.items.length === 0) continue;
-      for (const items of peer.fullFrames) peer.link.send(joinItems(items));
+      for (const items of peer.fullFrames) new SharedFrame(items).sendTo(peer.link).close();
       if (peer.fullFrames.length > 0) peer.fullFrames = [];
       const remainingItems = takeItems(peer);
       // Join the items only once if several peers get the same messages.
-      if (frame === null || !areSameItems(frameItems, remainingItems)) {
-        frameItems = remainingItems;
-        frame = joinItems(remainingItems);
+      if (frame === null || !areSameItems(frame.items, remainingItems)) {
+        frame?.close();
+        frame = new SharedFrame(remainingItems);
       }
-      peer.link.send(frame);
+      frame.sendTo(peer.link);
     }
+    frame?.close();
   }
 
   queuedBytes(node: number): number {
@@ -493,13 +495,42 @@ class WebSocketTransport implements PeerTransport {
   }
 }
 
+/** A frame for one or more peers. A large one is freed when it is closed, and all their sockets have released it. */
+class SharedFrame {
+  readonly items: readonly EncodedItem[];
+  readonly #bytes: Uint8Array;
+  /** The sockets that may read the bytes, and the creator until `close`. */
+  #holderCount = 1;
+
+  constructor(items: readonly EncodedItem[]) {
+    this.items = items;
+    this.#bytes = joinItems(items);
+  }
+
+  sendTo(link: PeerLink): this {
+    this.#holderCount += 1;
+    link.send(this.#bytes, this.#bytes.length < LARGE_BYTES_MIN.value ? undefined : () => this.#release());
+    return this;
+  }
+
+  /** Must be called once, after the last `sendTo`. */
+  close(): void {
+    this.#release();
+  }
+
+  #release(): void {
+    this.#holderCount -= 1;
+    if (this.#holderCount === 0) freeBytes(this.#bytes);
+  }
+}
+
 /** The encoded messages for one peer in this turn of the event loop. */
 interface OutgoingFrames {
   readonly link: PeerLink;
   /** The items of frames that are full already. */
-  fullFrames: Uint8Array[][];
+  fullFrames: EncodedItem[][];
   /** The items of the frame that is being filled, and the total size of its messages in bytes. */
-  items: Uint8Array[];
+  items: EncodedItem[];
   bytes: number;
   /**
    * The last item in `items` that names a sender. The messages after it come from that sender. Null
@@ -509,7 +540,7 @@ interface OutgoingFrames {
 }
 
 /** Returns the items of the frame that is being filled, and begins an empty frame. */
-function takeItems(peer: OutgoingFrames): Uint8Array[] {
+function takeItems(peer: OutgoingFrames): EncodedItem[] {
   const { items } = peer;
   peer.items = [];
   peer.bytes = 0;
@@ -517,6 +548,6 @@ function takeItems(peer: OutgoingFrames): Uint8Array[] {
   return items;
 }
 
-function areSameItems(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean {
+function areSameItems(a: readonly EncodedItem[], b: readonly EncodedItem[]): boolean {
   return a.length === b.length && a.every((part, index) => part === b[index]);
 }

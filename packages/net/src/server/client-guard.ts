@@ -119,12 +119,12 @@ class ClientGuard {
     });
     this.#connection = connection;
     this.socket = {
-      send: (message) => {
+      send: (message, onReleased) => {
         // Send nothing after the rights were revoked. Watches and reads that began before that may
         // still produce results.
         if (this.#closeIfRevoked()) return;
         if (this.#openingRequests.size > 0) this.#recordOpenedSessions(message);
-        connection.send(message);
+        connection.send(message, onReleased);
       },
       get queuedBytes() {
         return connection.queuedBytes;

@@ -98,7 +98,8 @@ export class Acceptor {
         slotTo = slot - 1;
         break;
       }
-      votes.push(vote);
+      // A promise may wait for the disk, and be proposed again, after the host has freed the vote (`Engine.firstHeldSlot`).
+      votes.push({ ...vote, bytes: new Uint8Array(vote.bytes) });
       bytes += vote.bytes.length;
     }
     let faulty = [...this.faulty].filter((slot) => slot >= from && slot <= slotTo).sort((a, b) => a - b);

@@ -9,9 +9,8 @@ const SLOTS_REMEMBERED = 128;
  * Maximum size of the buffer that contains the bytes of an entry. If the buffer is larger, the
  * trace remembers the entry without its bytes.
  *
- * The buffer of a received entry contains the whole message. All of it stays in memory as long as
- * the trace refers to the entry's bytes. With this limit, all remembered slots together keep at
- * most 8 MiB in memory.
+ * All of the buffer stays in memory as long as the trace refers to the entry's bytes. With this
+ * limit, all remembered slots together keep at most 8 MiB in memory.
  */
 const BUFFER_BYTES_MAX = 64 * 1024;
 
@@ -54,6 +53,7 @@ interface RememberedSlot {
  * entries, and decodes them only when a page reads them.
  */
 export class LogTrace implements ReplicaObserver {
+  readonly keptEntryBytesMax: number = BUFFER_BYTES_MAX;
   readonly #describe: DescribeEntry;
   readonly #ring: readonly RememberedSlot[] = Array.from({ length: SLOTS_REMEMBERED }, () => ({
     entry: null,

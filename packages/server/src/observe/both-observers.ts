@@ -3,6 +3,7 @@ import type { ReplicaObserver } from "@quorate/log";
 /** Returns an observer that passes everything to two others. */
 export function bothObservers(one: ReplicaObserver, other: ReplicaObserver): ReplicaObserver {
   return {
+    keptEntryBytesMax: Math.max(one.keptEntryBytesMax ?? Infinity, other.keptEntryBytesMax ?? Infinity),
     began(...args) {
       one.began(...args);
       other.began(...args);

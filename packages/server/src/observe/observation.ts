@@ -54,6 +54,7 @@ export interface PolledNode {
  * metrics.
  */
 export class Observation implements ReplicaObserver, TransportObserver {
+  readonly keptEntryBytesMax = 0;
   readonly stages: WriteStages = new WriteStages();
   readonly requests: RequestMetrics = new RequestMetrics();
   readonly leaders: LeaderChanges;

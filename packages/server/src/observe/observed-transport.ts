@@ -32,6 +32,10 @@ export class ObservedTransport implements Transport {
     this.#observer = observer;
   }
 
+  get copiesBytes(): boolean {
+    return this.#transport.copiesBytes === true;
+  }
+
   announce(...args: Parameters<Transport["announce"]>): void {
     this.#transport.announce(...args);
   }

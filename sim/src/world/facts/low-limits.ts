@@ -153,6 +153,7 @@ export const KNOBS: Values = {
     chunkBytes: [20, 40],
     savingMs: [600, 3_000],
   },
+  buffers: { largeBytesMin: [1, 64] },
   followers: { largeEntryCommands: [0, 2] },
   heartbeats: { allCloseMax: [1] },
   relays: { pingingNodesMax: [1] },

@@ -117,6 +117,10 @@ export class ObservedComposite implements Required<Composite> {
     if (totalBefore > 0 && this.#versionsTotal > totalBefore) this.#observer.upgraded?.();
   }
 
+  keepsNoViewOf(batch: Uint8Array): boolean {
+    return this.inner.keepsNoViewOf?.(batch) ?? false;
+  }
+
   query(machine: string, query: Uint8Array, waitsUpTo?: number): Uint8Array {
     return this.inner.query(machine, query, waitsUpTo);
   }

@@ -117,6 +117,8 @@ export interface ReplicaContext {
   readonly upgradesAutomatically: boolean;
   /** Observes the replica, for simulators and tests; `null` if there is no observer. */
   readonly observer: ReplicaObserver | null;
+  /** The transport or the observer may keep the bytes of an entry of up to this size, so these must never be freed. */
+  readonly sharedEntryBytesMax: number;
 }
 
 /** The state that a replica starts from: that of a snapshot, or the initial state at slot 0. */

@@ -11,6 +11,12 @@ import type { SnapshotHead } from "../../wal/group-log.ts";
  */
 export interface ReplicaObserver {
   /**
+   * Promises that the observer keeps the bytes of no larger entry, so that the node may free them. The default is Infinity.
+   *
+   * @hidden
+   */
+  readonly keptEntryBytesMax?: number;
+  /**
    * The replica started.
    *
    * @param life - a random number that identifies this run of the process.
