@@ -8,7 +8,6 @@ export function withCopiedResults(replica: Replica): Replica {
   const copying: Partial<Replica> = {
     submit: (request, releasedTo, machine, command, done) =>
       replica.submit(request, releasedTo, machine, command, withCopy(done)),
-    submitRun: () => false,
     read: (level, minRevision, machine, query, done) =>
       replica.read(level, minRevision, machine, query, withCopy(done)),
     snapshot: (slot, position, minRevision, done) => replica.snapshot(slot, position, minRevision, withCopy(done)),

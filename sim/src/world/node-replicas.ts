@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import type { Replica, ReplicaOptions } from "@quorate/log";
+import type { GroupReplica, Replica, ReplicaOptions } from "@quorate/log";
 import type { RowTable } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { OMITTED_PERCENT } from "./facts/data-limits.ts";
@@ -133,7 +133,7 @@ export class NodeReplicas {
 export function servedOf(replica: Replica, readsAreStale: boolean): ServedReplica {
   return {
     submit: (...request) => replica.submit(...request),
-    submitRun: (calls, done) => replica.submitRun(calls, done),
+    submitRun: (calls, done) => (replica as GroupReplica).submitRun(calls, done),
     read: (level, ...query) => replica.read(readsAreStale ? "stale" : level, ...query),
     watch: (...request) => replica.watch(...request),
     snapshot: (...part) => replica.snapshot(...part),

@@ -28,7 +28,7 @@ export const LIMITS = {
 /** The public methods that read or remove no file, or that nodes and clients call for the model. */
 const OTHER_METHODS = {
   Host: ["open", "close", "supersede", "leaders", "queuedBytes", "relay"],
-  Replica: ["submit", "submitRun", "read", "watch", "activate", "fallBack", "followLeader", "stepDown", "transferTo"],
+  Replica: ["submit", "read", "watch", "activate", "fallBack", "followLeader", "stepDown", "transferTo"],
 };
 const MEMBERS = {
   Host: readMembers("log/src/host/host-interface.ts", "Host"),

@@ -193,6 +193,12 @@ export class GroupReplica implements Replica {
     else if (error === null) this.#context.joinWave();
   }
 
+  /**
+   * Has the effect of `submit` for each call, at less cost. Returns false, and does nothing, unless all of them would be
+   * accepted at once.
+   *
+   * @param calls - of one session to one address, with consecutive numbers. None may be urgent.
+   */
   submitRun(calls: readonly BatchCommand[], done: RunDone): boolean {
     const { requests, admission, batcher } = this.#parts;
     if (this.#refusal !== null || !requests.areNew(calls) || !batcher.gate.passesAtOnce(calls)) return false;

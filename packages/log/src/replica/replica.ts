@@ -1,5 +1,5 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import type { BatchCommand, MachineStop, ReadLevel, Reply, SupportedMachine, Watcher } from "@quorate/machine";
+import type { MachineStop, ReadLevel, Reply, SupportedMachine, Watcher } from "@quorate/machine";
 import type {
   Damage,
   MemberChangeOptions,
@@ -13,7 +13,6 @@ import type { Done } from "../disk/disk.ts";
 import type { LeaseHolder } from "../store/backup-pins.ts";
 import type { SnapshotChunk } from "../transport/transport.ts";
 import type { PendingUpgrade } from "./apply/upgrades.ts";
-import type { RunDone } from "./requests/pending-run.ts";
 
 /** The state of a replica at one moment. */
 export interface ReplicaState {
@@ -137,14 +136,6 @@ export interface Replica {
    * so the replicas need not store these results any longer.
    */
   submit(request: RequestId, releasedTo: number, machine: string, command: Uint8Array, done: Done<Reply>): void;
-  /**
-   * Has the effect of `submit` for each call, at less cost. Returns false, and does nothing, unless all of them would be
-   * accepted at once.
-   *
-   * @param calls - of one session to one address, with consecutive numbers. None may be urgent.
-   * @hidden
-   */
-  submitRun(calls: readonly BatchCommand[], done: RunDone): boolean;
   /**
    * Answers a query from the state of this replica, whether it leads or not.
    *

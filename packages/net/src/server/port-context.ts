@@ -11,7 +11,7 @@ import type { WatchPuller } from "./watch-puller.ts";
 /** The part of a replica that a client port uses. `Replica` of `@quorate/log` implements it. */
 export interface ServedReplica {
   submit(request: RequestId, releasedTo: number, machine: string, command: Uint8Array, done: Done<Reply>): void;
-  /** See `Replica.submitRun`. A wrapper that replaces `submit` must replace this too, and decline what concerns it. */
+  /** See `GroupReplica.submitRun`. A wrapper that replaces `submit` must replace this too, and decline what concerns it. */
   submitRun?(calls: readonly BatchCommand[], done: RunDone): boolean;
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void;
   watch(minRevision: number, machine: string, request: Uint8Array, wake: () => void, done: Done<ServedWatcher>): void;

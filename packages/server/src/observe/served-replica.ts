@@ -1,5 +1,5 @@
 import type { QuorateError } from "@quorate/base";
-import type { Done, Replica } from "@quorate/log";
+import type { Done, GroupReplica, Replica } from "@quorate/log";
 import { Reader } from "@quorate/machine";
 import { NO_MACHINE, type ServedReplica } from "@quorate/net";
 import { Histogram } from "./histogram.ts";
@@ -30,7 +30,7 @@ export class RequestMetrics {
       },
       submitRun: (calls, done) => {
         const beganMs = performance.now();
-        const isTaken = replica.submitRun(calls, (index, error, replies) => {
+        const isTaken = (replica as GroupReplica).submitRun(calls, (index, error, replies) => {
           if (error === null) this.writes.add(performance.now() - beganMs, replies.length);
           else this.#recordRefusal(error);
           done(index, error, replies);
