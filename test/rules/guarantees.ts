@@ -197,8 +197,8 @@ export const GUARANTEES: readonly Removal[] = [
     patches: [
       {
         file: "packages/client/src/requests/request.ts",
-        anchor: "      level: content.level,\n",
-        replacement: '      level: content.level === "linearizable" ? "stale" : content.level,\n',
+        anchor: "    level: content.level,\n",
+        replacement: '    level: content.level === "linearizable" ? "stale" : content.level,\n',
       },
     ],
     test: "test/cluster/acknowledged-writes.test.ts",
