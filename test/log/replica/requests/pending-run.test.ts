@@ -137,7 +137,7 @@ const steps = fc.array(
   { maxLength: 40, size: "max" },
 );
 
-test("each call of a run is answered once, with its own result, and reaches the log in its order", () => {
+test("each call of a run is answered once, with its own result, and reaches the log in its order", async () => {
   const limits = fc.record({ batchCommandsMax: fc.constantFrom(8, 64), batchBytesMax: fc.constantFrom(100, 4_000) });
   const check = (drawnLimits, drawnSteps): void => {
     const leader = new Leader(drawnLimits);
@@ -172,7 +172,7 @@ test("each call of a run is answered once, with its own result, and reaches the 
         [...new Set(numbers)].toSorted((one, other) => one - other),
       );
   };
-  void fc.assert(fc.property(limits, steps, check), { seed: SEED, numRuns: 500 });
+  await fc.assert(fc.property(limits, steps, check), { seed: SEED, numRuns: 500 });
 });
 
 test("a run passes the gate only if each of its calls would", () => {
