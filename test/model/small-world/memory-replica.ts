@@ -352,7 +352,8 @@ export class MemoryReplica implements Replica, Listener {
     this.#view = view;
     this.#promised = Math.max(this.#promised, view.ballot);
     const role = { leader, openBallot: this.#batcher.openBallot, promised: this.#promised };
-    observer?.output({ sender, membership, chosenTo: view.chosenTo, ...role } as never, clock.nowMs());
+    const output = { sender, membership, chosenTo: view.chosenTo, ...role, records: [], sends: [], chosen: [] };
+    observer?.output(output as never, clock.nowMs());
     if (leader === before) return;
     for (const listener of this.#leaderListeners) callbacks.add(() => listener(leader), null, undefined);
   }
