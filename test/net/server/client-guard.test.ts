@@ -134,6 +134,23 @@ test("calls wait for the openings in their own group, and then only those of the
   assert.deepEqual([takeIds(), client.takeShort()], [["5"], []]);
 });
 
+test("a call that has waited for its session is rewritten by the client's rights like any other", () => {
+  const narrow = (frame) => (frame.session === 4 ? { ...frame, machine: `${frame.machine} as narrowed` } : frame);
+  const { client, passed, grant } = setUp({ narrow });
+  const call = (id) => frameOf("call", id, { session: 4, machine: "m" });
+  client.say(opening(1), call(2));
+  passed.length = 0;
+  grant(1);
+  client.say(call(3));
+  assert.deepEqual(
+    passed.flatMap((bytes) => decodeClientFrames(bytes)).map(({ id, machine }) => [id, machine]),
+    [
+      [2, "m as narrowed"],
+      [3, "m as narrowed"],
+    ],
+  );
+});
+
 test("the calls of a session get the error of its opening, until a later opening succeeds", () => {
   const { client, grant, refuse } = setUp();
   client.say(opening(1), opening(2), frameOf("call", 3, { session: 5 }));

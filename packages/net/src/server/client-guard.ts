@@ -181,9 +181,14 @@ class ClientGuard {
       this.#close(CloseCode.badFrame, "ids must ascend");
       return null;
     }
-    const allowed = frames.filter((frame) => this.#admit(frame)).map((frame) => this.#rights!.narrow?.(frame) ?? frame);
+    const allowed = frames.filter((frame) => this.#admit(frame)).map((frame) => this.#narrow(frame));
     if (frames.every((frame, index) => frame === allowed[index])) return bytes;
     return allowed.length > 0 ? encodeClientFrames(allowed) : null;
+  }
+
+  /** Each frame must pass through this once on its way to the client port, also a delayed call. */
+  #narrow(frame: ClientFrame): ClientFrame {
+    return this.#rights!.narrow?.(frame) ?? frame;
   }
 
   #filterHello(bytes: Uint8Array): Uint8Array | null {
@@ -252,8 +257,9 @@ class ClientGuard {
     if (opening !== undefined && !isFenced && !this.#wouldOvertake(frame)) return true;
     if (opening === undefined && !this.#isOpeningIn(frame.group)) this.#refuseSession(frame);
     else if (!isFenced && this.#delayedBytes + frame.command.length <= this.#options.limits.clientFrameBytesMax) {
-      this.#delayedCalls.push(frame);
-      this.#delayedBytes += countCallBytes(frame);
+      const narrowed = this.#narrow(frame) as CallFrame;
+      this.#delayedCalls.push(narrowed);
+      this.#delayedBytes += countCallBytes(narrowed);
     } else {
       const message = "too many requests wait for their session";
       this.#fences.noteRefusal(frame, new QuorateError("OVERLOADED", message, { outcome: "not-applied" }));
