@@ -201,6 +201,7 @@ export class ModelCluster extends VirtualCluster {
     this.hash.add(client.id);
     const event = EVENTS_BY_ERROR[error.code];
     if (event !== undefined) this.coverage.hit(event);
+    if (error.code === "ASSERTION") this.report("X1", `${what}: ${error.message}`);
     // `ShortStacks` checks the commands that the replicas have skipped.
     const wasSkipped = error.message.includes("the command was skipped");
     if (error.outcome === "applied" && !wasSkipped) this.report("X3", `${what}: ${error.message}`);

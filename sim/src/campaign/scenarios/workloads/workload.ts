@@ -13,6 +13,7 @@ export const ORDERS = "orders";
 
 /** Errors that no fault excuses. */
 const MISTAKES: ReadonlySet<Code> = new Set<Code>([
+  "ASSERTION",
   "BAD_COMMAND",
   "BAD_OPTION",
   "DENIED",
