@@ -8,6 +8,7 @@ import { CHECKPOINT_ENTRIES_MAX, dataBytesMaxOf } from "./facts/data-limits.ts";
 import { keyedSeed, Purpose } from "./facts/keyed-random.ts";
 import { hostLimitsOf, mergeOptions, type NodeOptions, type NodeOptionsSource } from "./node-options.ts";
 import { NodeReplicas, servedOf } from "./node-replicas.ts";
+import { observedRuns } from "./observed-runs.ts";
 import { observedTransport } from "./observed-transport.ts";
 import type { Process } from "./process.ts";
 import type { ListeningSide } from "./socket-pair.ts";
@@ -142,7 +143,8 @@ export class NodeProcess {
         this.replicas.add(replica);
         machine.incarnation = this.node.incarnation();
         machine.supervisor.beganToServe();
-        return hooks.serve?.(replica) ?? this.replicas.trapSteps(replica, servedOf(replica, false));
+        const served = hooks.serve?.(replica) ?? this.replicas.trapSteps(replica, servedOf(replica, false));
+        return observedRuns(served, machine.cluster.coverage);
       },
       onFailed: (error) => this.fail(error),
       onGroupFailed: (error) => this.fail(error, "onGroupFailed"),

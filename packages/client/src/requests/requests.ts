@@ -534,6 +534,7 @@ export class Requests implements RequestOwner, RunOwner {
   }
 
   detach(call: RunCall): Request {
+    this.#options.clock.reached?.("run-detached");
     const { run, content } = call;
     const onEnd = settling(call.resolve, call.reject);
     const request = new Request(this, content, call.startedMs, call.timeoutMs, content.kind, onEnd);

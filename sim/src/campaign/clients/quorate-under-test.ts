@@ -7,6 +7,7 @@ import type { RunConfig } from "../facts/config.ts";
 import { DEADLINE_OPERATIONS } from "../facts/operations.ts";
 import { type LogMachines, MAIN_GROUP, OWN_MACHINES } from "../model/machines-under-test.ts";
 import { backupProgram, saveAndRestore } from "./backup-program.ts";
+import { burstProgram } from "./burst-program.ts";
 import { keyedProgram, readAllKeys } from "./keyed-program.ts";
 import { readEverything, kvProgram, readProgram } from "./kv-program.ts";
 import { withLastCalls } from "./last-calls.ts";
@@ -33,7 +34,7 @@ const TIGHT_STORE_LIMITS = { keyBytesMax: 64, valueBytesMax: 4096, pageBytesMax:
  */
 export function quorateUnderTest(config: RunConfig): SystemUnderTest {
   const { kvClients, readClients, storeClients, lockClients, watchClients, keyedClients, groups } = config;
-  const { backupClients = 0, lockOperations } = config;
+  const { backupClients = 0, burstClients = 0, lockOperations } = config;
   const createLockProgram = createLockPrograms();
   const lockProgram = createLockProgram(lockOperations);
   const leaseOperations = DEADLINE_OPERATIONS.filter((operation) => lockOperations.includes(operation));
@@ -51,6 +52,7 @@ export function quorateUnderTest(config: RunConfig): SystemUnderTest {
       ...repeatValue(withLimitedToken(keyedProgram), groups === 1 ? 0 : keyedClients),
       ...repeatValue(backupProgram, backupClients),
       ...repeatValue(leaseProgram, leaseOperations.length === 0 ? 0 : lockClients),
+      ...repeatValue(withLimitedToken(burstProgram), burstClients),
     ].map(withLastCalls),
     readBack: async (world, client, number) => {
       await readEverything(world, client, number);

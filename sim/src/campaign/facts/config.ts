@@ -69,6 +69,8 @@ export interface RunConfig extends WorldConfig {
   readonly keyedSessionTtlMs: number;
   /** Number of clients that save backups and restore them. The default is 0. */
   readonly backupClients?: number;
+  /** Number of clients that make several calls at once. The default is 0. */
+  readonly burstClients?: number;
   /**
    * Whether every third client can reach only one node. This node then passes the client's calls on
    * to the leader.

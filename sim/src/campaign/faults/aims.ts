@@ -1,3 +1,6 @@
+import { CLIENT_LIMITS } from "@quorate/client";
+import { LOG_LIMITS } from "@quorate/log";
+import { NET_LIMITS } from "@quorate/net";
 import type { RunConfig } from "../facts/config.ts";
 import type { FaultKind } from "../../world/facts/fault.ts";
 import { evenDraws } from "./draws.ts";
@@ -68,6 +71,13 @@ const KEYED = { groups: 2, keyedClients: 3, nodes: 3 } as const;
 /** Nothing else keeps the cluster from serving when the faults begin. */
 const SERVING = { electionTimeoutMs: 90, faultsFromMs: 400 } as const;
 const THREE_VOTERS = { ...SERVING, nodes: 3, spares: 0, groups: 1, quorum: "majority" } as const;
+const BURSTING = { ...QUIET, ...THREE_VOTERS, burstClients: 1, gapMs: 150, seconds: 2 } as const;
+/** The defaults of the limits that would keep a burst from reaching a leader as one run. */
+const WIDE_WINDOWS = {
+  "client.windowMax": CLIENT_LIMITS.windowMax,
+  "client.queuedBytesMax": CLIENT_LIMITS.queuedBytesMax,
+  "port.inFlightMax": NET_LIMITS.inFlightMax,
+} as const;
 
 /**
  * The moments that runs aim at. Production code names a moment by `clock.reached`, or by a counter. The fault
@@ -296,6 +306,40 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     faultsFromMs: 600,
     gapMs: 400,
     seconds: 3,
+  },
+  "call denied amid a burst": { ...BURSTING, kinds: ["client-denied"], gapMs: 800, weight: 0 },
+  "run split over batches": {
+    ...BURSTING,
+    ...WRITING,
+    kinds: ["client-reset", "transfer"],
+    // Three such values exceed a batch, but the gate counts only those before the last.
+    valueBytes: 1500,
+    batchCommandsMax: 256,
+    lowLimits: WIDE_WINDOWS,
+  },
+  "call of a run got NO_LEADER": {
+    ...BURSTING,
+    kinds: ["disk-stall", "delay", "step-down", "step-down", "leader-cut-off", "client-reset", "client-reset"],
+    burstClients: 2,
+    batchCommandsMax: 256,
+    lowLimits: { ...WIDE_WINDOWS, "log.waitingCommandsMax": LOG_LIMITS.waitingCommandsMax },
+    weight: 2,
+  },
+  "call of a declined run got OVERLOADED": {
+    ...BURSTING,
+    kinds: ["disk-stall"],
+    lowLimits: { ...WIDE_WINDOWS, "log.waitingCommandsMax": 2 },
+    weight: 0,
+  },
+  "call of a declined run got DISK_FULL": {
+    ...BURSTING,
+    ...WRITING,
+    // One full disk then stops all writes.
+    nodes: 1,
+    kinds: ["disk-full"],
+    gapMs: 400,
+    seconds: 3,
+    lowLimits: WIDE_WINDOWS,
   },
   "machines upgraded again": { ...SERVING, kinds: ["upgrade"], gapMs: 400, seconds: 5, spares: 0 },
 

@@ -332,6 +332,7 @@ function aimedConfigOf(seed: number, options: ConfigOptions): RunConfig {
   if (scaleOf(seed, options).seeksRareCases === true && config.calmSeconds === 0 && options.isPlain !== true) {
     config = { ...config, lowLimits: lowLimitsOf(seed, draws, config) };
     aim ??= aimOf(seed);
+    if (aim === undefined) config = { ...config, burstClients: draws.pick(44, [0, 1]) };
     // Slow disks are a fault, and would blur a run that aims at something else or must do without some faults.
     if (aim === undefined && options.without.length === 0) config = { ...config, ...slowDisksOf(seed) };
   }

@@ -96,6 +96,9 @@ export class SimulatedClient {
     this.id = CLIENT_ADDRESS_BASE + number;
     const clocks: MachineClocks = clocksOf(world, this.id);
     this.process = new Process(world.time, clocks);
+    this.process.onReached = (moment) => {
+      if (moment === "run-detached") world.world.coverage.hit("call detached from its run");
+    };
     const { nodes, oneNodeClients } = world.config;
     this.#isLimited = oneNodeClients && world.isLoaded && number % ONE_NODE_CLIENT_EVERY === 0;
     this.#onlyNode = this.#isLimited ? 1 + (keyedBits(world.seed, Purpose.clientSeed, number) % nodes) : 0;

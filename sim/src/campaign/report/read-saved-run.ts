@@ -43,8 +43,9 @@ export function readSavedRun(file: string): Repro<RunConfig> {
   // Old saved runs lack `backupClients`.
   const fields: Readonly<Record<string, unknown>> = { backupClients: 0, ...repro.config };
   for (const [name, sample] of Object.entries(SAMPLE)) mustBeLike(name, sample, fields[name], must);
-  const { moment = "", ticksPerTimeout = 1, plan } = fields;
+  const { moment = "", ticksPerTimeout = 1, burstClients = 0, plan } = fields;
   must(Number(ticksPerTimeout) >= 1, `"config.ticksPerTimeout" must be a number of 1 or more`);
+  mustBeLike("burstClients", 0, burstClients, must);
   must(typeof moment === "string", `"config.moment" must be a text`);
   must(plan === undefined || isPlan(plan), `"config.plan" must name a scenario, its workloads and a turn`);
   return repro as Repro<RunConfig>;

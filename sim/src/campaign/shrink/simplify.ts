@@ -14,6 +14,7 @@ const SMALLER_SIZES = [
   ["kvClients", 0],
   ["keyedClients", 0],
   ["backupClients", 0],
+  ["burstClients", 0],
   ["groups", 1],
   ["groups", 2],
   ["kvClients", 1],

@@ -92,6 +92,13 @@ export const COVERAGE_EVENTS = [
   "fault at a named moment",
   "machines upgraded again",
   "snapshot copied without faults",
+  "call detached from its run",
+  "call denied amid a burst",
+  "run split over batches",
+  "call of a run got NO_LEADER",
+  "call of a declined run got NO_LEADER",
+  "call of a declined run got OVERLOADED",
+  "call of a declined run got DISK_FULL",
 ] as const;
 
 /** One of the {@link COVERAGE_EVENTS}. */

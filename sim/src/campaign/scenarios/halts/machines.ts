@@ -19,6 +19,8 @@ export class Flaws {
   /** These words leave another state on each node. */
   readonly impure: Set<string> = new Set();
   fullNodes: readonly number[] = [];
+  /** Runs whenever a node applies a note that has no mistake. */
+  onApply: (node: number, logTimeMs: number) => void = () => undefined;
   failingImage = 0;
   /** Runs whenever a node makes an image of the journal. */
   onImage: (node: number) => void = () => undefined;
@@ -57,6 +59,7 @@ export function notes(name: string, flaws: Flaws = new Flaws(), node = 0): Notes
     },
     apply(state, { word, alarm, stalls = false, mistake, resultLength = 0 }, { logTimeMs }, room) {
       if (mistake !== undefined) return [{ ...state, words: [...state.words, word] }, err(mistake, state, room!)];
+      flaws.onApply(node, logTimeMs);
       complete(flaws, node, "apply", word);
       const next = {
         words: [...state.words, word],

@@ -6,6 +6,7 @@ import { runDensePhase } from "../dense.ts";
 import { pickTurns } from "../../../world/facts/random.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { Books } from "./books.ts";
+import { BURST_EVENTS, sendBursts } from "./bursts.ts";
 import { EPISODES, LIMITS } from "./episodes.ts";
 import { Flaws, machinesOf, notes } from "./machines.ts";
 
@@ -23,7 +24,7 @@ export const halts: Scenario = {
   excludes: FAULT_KINDS.filter((kind) => !HARMLESS_KINDS.includes(kind)),
   keeps: ["sessions.callTtlMs"],
   gapMs: 200,
-  events: Object.keys(EPISODES),
+  events: [...Object.keys(EPISODES), ...BURST_EVENTS],
   async run(run) {
     const random = run.random("episodes");
     const flaws = new Flaws();
@@ -48,6 +49,7 @@ export const halts: Scenario = {
       flaws.overflows.clear();
       run.hit(name);
     }
+    await sendBursts({ run, cluster, client, random, flaws, books });
     for (const node of cluster.nodes) node.losePower();
     await cluster.start();
     for (const book of books.all) await books.settle(book);
