@@ -93,6 +93,7 @@ import { groupedCallBugs } from "./490-grouped-calls.ts";
 import { leaseBugs } from "./500-leases.ts";
 import { requestCopyBugs } from "./510-request-copies.ts";
 import { stopBugs } from "./600-stops.ts";
+import { runBugs } from "./610-runs.ts";
 import { overloadBugs } from "./290-overload.ts";
 import { healthBugs } from "./320-health.ts";
 import { siteBugs } from "./140-sites.ts";
@@ -198,4 +199,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...leaseBugs,
   ...requestCopyBugs,
   ...stopBugs,
+  ...runBugs,
 ];
