@@ -17,6 +17,7 @@ const LIMITS = {
   "client.requestBytesMax": [REQUEST_BYTES_MAX],
   "client.outcomesMax": [1],
   "client.watchWindowBytes": [30, 256, 256, 1_500],
+  "log.batchBytesMax": [250],
   "port.inFlightBytesMax": [400],
   "port.pullBytes": [1, 64],
   "port.relayedEventBytesMax": [100, 1_500],
@@ -27,6 +28,14 @@ const LIMITS = {
   "session.resultsMax": [3, 6],
 };
 const BURST_LIMITS = { "session.unreleasedBytesMax": 300, "log.waitingCommandsMax": 2 };
+/** The conditions that concern runs (rule 77), by the names under which the world counts them. */
+const RUN_CONDITIONS = {
+  "call of a run got MACHINE_FAULT": "a machine throws within a run",
+  "call of a run got OVERLOADED": "the log refuses a call of a run",
+  "call of a run got NO_LEADER": "a run loses its leader",
+  "call of a declined run got OVERLOADED": "a leader declines a run, and refuses a call of it",
+  "run split over batches": "a run is split over batches",
+};
 
 const often = <T>(count: number, value: T): T[] => Array<T>(count).fill(value);
 const size = fc.constantFrom(...often(4, HEAD_BYTES), 100, 100, 300);
@@ -79,6 +88,7 @@ const COMMANDS = {
   call: [7, wishes, gapMs],
   callAmidFault: [8, wishes, fc.constantFrom(0, 0.5, 1, 2, 3), strike, wishes, gapMs],
   burst: [7, fc.constantFrom(12, 30), fc.integer({ min: 2, max: 5 }), fc.record(limit), size, gapMs],
+  resetAmidBurst: [3, fc.constantFrom(4, 12), size, fc.constantFrom(0, 0.5, 1, 3), wishes],
   returnFromRelay: [1, fc.constantFrom(20, 120)],
   read: [5, readings],
   callAndRead: [3, wish, readings],
@@ -150,6 +160,17 @@ class RelaysModel {
     await caller.sleep(afterMs);
     this.#run.small![fault](...parameters);
     await this.call(caller, after, gapMs);
+  }
+
+  /** The connections break while a run is on its way, or undecided. Its retries must stay ahead of later calls. */
+  async resetAmidBurst(caller: Caller, count: number, bytes: number, afterMs: number, after: readonly Wish[]) {
+    await this.#calls.make(caller, PLAIN_WISH);
+    this.#run.small!.slowLog(0, 10);
+    await this.call(caller, often(count, { ...PLAIN_WISH, bytes }));
+    await caller.sleep(afterMs);
+    this.#scene.patience.excuse(caller.client, 0);
+    this.#run.world.resetConnections(caller.client);
+    await this.call(caller, after);
   }
 
   /** The connection breaks after the log has applied a call, so the client sends it again. */
@@ -278,6 +299,8 @@ class RelaysModel {
     await patience.until("all calls end", () => this.#calls.areOver && this.#keyedCalls.areOver, 20_000);
     await patience.end();
     this.#calls.judgeOrder();
+    for (const [event, condition] of Object.entries(RUN_CONDITIONS))
+      if (run.world.coverage.count(event) > 0) run.hit(condition);
     await this.#watches.end();
     await this.#keyedCalls.judgeVersions(run.rival);
   }
@@ -323,9 +346,15 @@ testModel("calls, reads and watches keep their promises through relays", {
     "the window of a watch is full",
     "an unknown outcome is settled as applied",
     "an unknown outcome is settled as not-applied",
+    ...Object.values(RUN_CONDITIONS),
   ],
   examples: {
     "a reply is lost": { commands: [["loseReply"]] },
+    "a connection breaks amid a run": { commands: [["resetAmidBurst", 12, 100, 3, often(3, PLAIN_WISH)]] },
+    "a run exceeds a batch": {
+      limits: { "log.batchBytesMax": 250 },
+      commands: [["resetAmidBurst", 3, 100, 30, []]],
+    },
     "the client begins to use a relay between two calls": { nodes: 3, commands: [["beginToRelay"]] },
     "both the leader and the log refuse a relayed burst": {
       seed: 336_400_072,
