@@ -1,5 +1,8 @@
 import type { LockRequest, Want } from "./lock-request.ts";
 
+const NO_LOST: ReadonlyMap<number, Want> = new Map();
+const NO_WAITING: ReadonlySet<number> = new Set();
+
 /**
  * One lock: the lock requests that occupy it, and the queue of those that wait for it.
  *
@@ -18,10 +21,9 @@ export class LockQueue {
    * and still in their lock delay.
    */
   readonly occupants: Set<number> = new Set();
-  /** The lost lock requests that still occupy the lock, by sequence, and how each of them uses it. */
-  readonly lost: Map<number, Want> = new Map();
-  /** Sequences of the waiting lock requests, in log order. */
-  readonly waiting: Set<number> = new Set();
+  /** Most locks end without needing these two. */
+  #lost: Map<number, Want> | null = null;
+  #waiting: Set<number> | null = null;
   /**
    * Number of holders by fencing token. Shared lock requests that are granted in the same step have the same
    * token. Without this index, each check of a token would have to search all occupants.
@@ -39,8 +41,18 @@ export class LockQueue {
     this.name = name;
   }
 
-  isEmpty(): boolean {
-    return this.occupants.size === 0 && this.waiting.size === 0;
+  /** The lost lock requests that still occupy the lock, by sequence, and how each of them uses it. */
+  get lost(): ReadonlyMap<number, Want> {
+    return this.#lost ?? NO_LOST;
+  }
+
+  /** Sequences of the waiting lock requests, in log order. */
+  get waiting(): ReadonlySet<number> {
+    return this.#waiting ?? NO_WAITING;
+  }
+
+  get requestCount(): number {
+    return this.occupants.size + this.waiting.size;
   }
 
   /**
@@ -90,21 +102,21 @@ export class LockQueue {
   }
 
   enqueue(request: LockRequest, want: Want): void {
-    this.waiting.add(request.sequence);
+    (this.#waiting ??= new Set()).add(request.sequence);
     this.#changePermitRequestCount(want, 1);
   }
 
   /** Removes a waiting lock request that was not granted. */
   dequeue(request: LockRequest, want: Want): void {
-    this.waiting.delete(request.sequence);
+    this.#waiting?.delete(request.sequence);
     this.#changePermitRequestCount(want, -1);
   }
 
   /** Adds a lock request to the occupants, and removes it from the queue if it waited there. */
   occupy(request: LockRequest, want: Want): void {
-    if (!this.waiting.delete(request.sequence)) this.#changePermitRequestCount(want, 1);
+    if (!this.#waiting?.delete(request.sequence)) this.#changePermitRequestCount(want, 1);
     this.occupants.add(request.sequence);
-    if (request.state === "lost") this.lost.set(request.sequence, want);
+    if (request.state === "lost") (this.#lost ??= new Map()).set(request.sequence, want);
     else this.#holderCounts.set(request.token, (this.#holderCounts.get(request.token) ?? 0) + 1);
     if (want.mode === "shared") this.#sharedCount += 1;
     this.#permitsTaken += want.permits;
@@ -113,7 +125,7 @@ export class LockQueue {
   /** Must be called when a holder becomes lost. It still occupies the lock. */
   loseHolder(request: LockRequest, want: Want): void {
     this.#removeHolder(request);
-    this.lost.set(request.sequence, want);
+    (this.#lost ??= new Map()).set(request.sequence, want);
   }
 
   #removeHolder({ token }: LockRequest): void {
@@ -124,7 +136,7 @@ export class LockQueue {
 
   vacate(request: LockRequest, want: Want): void {
     this.occupants.delete(request.sequence);
-    if (!this.lost.delete(request.sequence)) this.#removeHolder(request);
+    if (!this.#lost?.delete(request.sequence)) this.#removeHolder(request);
     if (want.mode === "shared") this.#sharedCount -= 1;
     this.#permitsTaken -= want.permits;
     this.#changePermitRequestCount(want, -1);

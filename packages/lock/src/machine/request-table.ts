@@ -118,9 +118,9 @@ export class LockRequestTable {
     this.requests.delete(request.sequence);
     for (const want of request.wants) {
       const lock = this.locks.get(want.lock)!;
-      if (request.state === "queued") lock.dequeue(request, want);
+      if (lock.requestCount === 1) this.locks.delete(want.lock);
+      else if (request.state === "queued") lock.dequeue(request, want);
       else lock.vacate(request, want);
-      if (lock.isEmpty()) this.locks.delete(want.lock);
     }
     if (request.state !== "lost") this.#forgetOwner(request);
     this.endTimes.set(request.sequence, 0);
