@@ -167,8 +167,7 @@ export class BatchReviewer implements Reviewer {
 
   /** A schema must see all else as it does in a step. */
   #show({ logTimeMs, dateMs }: ReviewTime): EntryTime {
-    const ofStep: EntryTime = this.#machines.entryTime;
-    return { ...ofStep, logTimeMs, dateMs };
+    return { logTimeMs, dateMs, isUniform: this.#machines.entryTime.isUniform };
   }
 
   #runSchemas(run: () => void): void {

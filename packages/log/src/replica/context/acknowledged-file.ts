@@ -84,13 +84,17 @@ function roundUpToSectors(bytes: number): number {
   return Math.ceil(bytes / SECTOR_BYTES) * SECTOR_BYTES;
 }
 
+/** To make a view of a short array, V8 would move its bytes off the heap. */
+const newHeadBytes = new Uint8Array(HEAD_BYTES);
+const newHead = new DataView(newHeadBytes.buffer);
+
 function frame(content: Uint8Array): Uint8Array {
   const record = new Uint8Array(HEAD_BYTES + content.length);
-  const head = new DataView(record.buffer);
+  newHead.setUint32(0, crc32c(content), true);
+  newHead.setUint32(4, FORMAT_VERSION, true);
+  newHead.setUint32(8, content.length, true);
+  record.set(newHeadBytes);
   record.set(content, HEAD_BYTES);
-  head.setUint32(0, crc32c(content), true);
-  head.setUint32(4, FORMAT_VERSION, true);
-  head.setUint32(8, content.length, true);
   return record;
 }
 
