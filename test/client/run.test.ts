@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { CLIENT_LIMITS } from "@quorate/client";
 import { sessionCommands } from "@quorate/machine";
@@ -21,6 +22,26 @@ test("each call of a turn has its own result, error, deadline and signal", async
     calls.map(({ state, value }) => value?.bytes[0] ?? state),
     [1, "pending", "REFUSED not-applied", "ABORTED unknown", 5, "DEADLINE unknown"],
   );
+});
+
+test("a signal ends the open calls of a turn, also one that waits for its retry, and is let go by the others", async () => {
+  const { clock, node, call } = await clientWithSession();
+  node.answersPings = true;
+  const [controller, spared] = [new AbortController(), new AbortController()];
+  const signals = [undefined, undefined, controller.signal, controller.signal, controller.signal, spared.signal];
+  const calls = signals.map((signal) => call({ signal }));
+  const frames = node.sent("call");
+  node.reply(frames[2]);
+  node.reply(frames[5]);
+  node.refuse(frames[3], "NO_LEADER");
+  controller.abort();
+  calls.push(call({ signal: controller.signal }));
+  await clock.settle();
+  assert.deepEqual(
+    calls.slice(2).map(({ state }) => state),
+    ["done", "ABORTED not-applied", "ABORTED unknown", "done", "ABORTED not-applied"],
+  );
+  assert.deepEqual(getEventListeners(spared.signal, "abort"), []);
 });
 
 test("the calls of a turn keep their order among reads and calls with other options", async () => {

@@ -1,11 +1,14 @@
-/** The callbacks of one signal, in the order of their registration, and the listener that runs them. */
+import { IdMap } from "./id-map.ts";
+
+/** The callbacks of one signal, by the number of their registration, and the listener that runs them. */
 interface Registration {
-  readonly callbacks: Set<() => void>;
+  readonly callbacks: IdMap<() => void>;
   readonly listener: () => void;
 }
 
 /** The signals that have callbacks. */
 const registrations = new WeakMap<AbortSignal, Registration>();
+let lastNumber = 0;
 
 /**
  * Calls `run` when `signal` aborts, or immediately if `signal` has already aborted.
@@ -23,11 +26,10 @@ export function onAbort(signal: AbortSignal, run: () => void): () => void {
     return () => undefined;
   }
   const { callbacks, listener } = registrations.get(signal) ?? listenTo(signal);
-  // A new function each time, so that the same `run` can be registered twice.
-  const callback = (): void => run();
-  callbacks.add(callback);
+  const number = ++lastNumber;
+  callbacks.set(number, run);
   return () => {
-    if (!callbacks.delete(callback) || callbacks.size > 0) return;
+    if (callbacks.delete(number) === undefined || callbacks.size > 0) return;
     signal.removeEventListener("abort", listener);
     registrations.delete(signal);
   };
@@ -50,9 +52,9 @@ export function forwardAbort(signals: readonly AbortSignal[], controller: AbortC
 }
 
 function listenTo(signal: AbortSignal): Registration {
-  const callbacks = new Set<() => void>();
+  const callbacks = new IdMap<() => void>();
   const listener = (): void => {
-    for (const callback of [...callbacks]) if (callbacks.delete(callback)) callback();
+    for (const [number] of callbacks.entries()) callbacks.delete(number)?.();
   };
   const registration = { callbacks, listener };
   registrations.set(signal, registration);

@@ -114,8 +114,8 @@ export class Requests implements RequestOwner, RunOwner {
     () => this.#options.wakeAt(0),
     (link) => this.#passesOn(link),
   );
-  /** The runs that have open calls. */
-  readonly #runs = new Set<Run>();
+  /** The runs that have open calls, by their serial numbers. */
+  readonly #runs = new IdMap<Run>();
   /** The runs that further calls and reads of this turn may join. */
   #runOfCalls: Run | null = null;
   #runOfReads: Run | null = null;
@@ -401,17 +401,17 @@ export class Requests implements RequestOwner, RunOwner {
       const why = `was not sent: ${limits.waitingMax} others wait in this client`;
       return onEnd(requestError(request, "OVERLOADED", why, { outcome: "not-applied" }), null);
     }
-    if (signal !== undefined) {
-      request.stopListening = onAbort(signal, () =>
-        this.#abandon(request, "ABORTED", "was given up: its signal fired"),
-      );
-    }
+    if (signal !== undefined) request.stopListening = onAbort(signal, () => this.#abort(request));
     this.#addRequest(request);
     request.origin = options[ORIGIN];
     request.isPatient = options[IS_PATIENT] === true;
     if (lane === "call") this.#startCall(request, request.startedMs);
     else if (lane === "read") this.#startRead(request, responder as "leader" | "any");
     else this.#sendSoon(request);
+  }
+
+  #abort(request: Request): void {
+    this.#abandon(request, "ABORTED", "was given up: its signal fired");
   }
 
   #startCall(request: Request, nowMs: number): void {
@@ -488,7 +488,7 @@ export class Requests implements RequestOwner, RunOwner {
     const { timeoutMs = limits.timeoutMs, signal, [ORIGIN]: origin } = options;
     const { session, link, queue, ticket } = run;
     const { machine, bytes } = content;
-    if (signal !== undefined || this.#waitingCount >= limits.waitingMax || !run.mayTake(content)) return false;
+    if (signal?.aborted === true || this.#waitingCount >= limits.waitingMax || !run.mayTake(content)) return false;
     if (session !== null && (!this.#hasCapacity(session) || isUrgent(machine, bytes))) return false;
     if (options[IS_PATIENT] === true && this.#sentCalls < PATIENT_CALLS_MAX) return false;
     if (!queue.mayShare(ticket, timeoutMs, origin) || (run.openCount === 0 && !this.#beginRun(run))) return false;
@@ -498,6 +498,7 @@ export class Requests implements RequestOwner, RunOwner {
       call.number = session.nextNumber();
       call.aheadCount = this.#sentCalls++;
     }
+    if (signal !== undefined) call.stopListening = onAbort(signal, () => this.#abort(call.detach()));
     run.calls.push(call);
     run.openCount += 1;
     queue.share(ticket, call, session === null ? undefined : findWorkPhase(machine, bytes));
@@ -512,7 +513,7 @@ export class Requests implements RequestOwner, RunOwner {
 
   #beginRun(run: Run): boolean {
     if (run.first.stage !== null && !this.#order.noteSent(run, run.link)) return false;
-    this.#runs.add(run);
+    this.#runs.set(run.serial, run);
     return true;
   }
 
@@ -529,6 +530,7 @@ export class Requests implements RequestOwner, RunOwner {
     }
     queue.returnTicket(run.ticket, "answered");
     this.#leaveRun(call);
+    call.stopListening?.();
     call.resolve(reply);
     this.#useCapacity(queue);
   }
@@ -542,6 +544,7 @@ export class Requests implements RequestOwner, RunOwner {
     request.session = run.session;
     request.number = call.number;
     request.origin = call.origin;
+    request.stopListening = call.stopListening;
     this.#unfinished.set(request.serial, request);
     this.#move(request, "sent");
     // The call was counted when it joined the run.
@@ -560,12 +563,12 @@ export class Requests implements RequestOwner, RunOwner {
     call.isOpen = false;
     if (--run.openCount > 0) return;
     this.#order.remove(run);
-    this.#runs.delete(run);
+    this.#runs.delete(run.serial);
   }
 
   /** Must be called before a pass over all requests. */
   #detachAll(): void {
-    for (const run of this.#runs) for (const call of run.calls) if (call.isOpen) call.detach();
+    for (const run of this.#runs.values()) for (const call of run.calls) if (call.isOpen) call.detach();
   }
 
   // ── sending ──

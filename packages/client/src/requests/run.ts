@@ -84,6 +84,8 @@ export class RunCall implements ResponseHandler {
   aheadCount = 0;
   frameId = 0;
   isOpen = true;
+  /** Null without a signal. */
+  stopListening: (() => void) | null = null;
   #request: Request | null = null;
 
   constructor(

@@ -1,4 +1,4 @@
-import { type Clock, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
+import { type Clock, IdMap, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
 import type { Caller, CallOptions, SessionLease } from "@quorate/machine";
 
 import { encodeCommand, decodeResult } from "../machine/command.ts";
@@ -48,7 +48,8 @@ export class RequestConfirmer {
   lastError: unknown = null;
   /** Whether the log has answered for a newer session. `lease.ended` may abort only later. */
   isReplaced = false;
-  readonly #requests = new Set<ConfirmedRequest>();
+  /** By their `claim`. */
+  readonly #requests = new IdMap<ConfirmedRequest>();
   #isConfirming = false;
   #mustConfirmAgain = false;
   #cancelCheck: (() => void) | null = null;
@@ -84,12 +85,12 @@ export class RequestConfirmer {
   }
 
   add(held: ConfirmedRequest): void {
-    this.#requests.add(held);
+    this.#requests.set(held.claim, held);
     if (this.#cancelCheck === null) this.#scheduleCheck();
   }
 
   remove(held: ConfirmedRequest): void {
-    this.#requests.delete(held);
+    this.#requests.delete(held.claim);
     if (this.#requests.size === 0) {
       this.#cancelCheck?.();
       this.#cancelCheck = null;
@@ -144,7 +145,7 @@ export class RequestConfirmer {
     try {
       while (this.#mustConfirmAgain && this.#requests.size > 0 && !this.lease.ended.aborted) {
         this.#mustConfirmAgain = false;
-        const requests = [...this.#requests];
+        const requests = this.#requests.values();
         for (let from = 0; from < requests.length; from += CONFIRMED_LIMIT.value) {
           await this.#confirmRequests(requests.slice(from, from + CONFIRMED_LIMIT.value));
         }
@@ -202,6 +203,6 @@ export class RequestConfirmer {
   }
 
   #checkAllClocks(): void {
-    for (const request of [...this.#requests]) request.checkClocks();
+    for (const request of this.#requests.values()) request.checkClocks();
   }
 }

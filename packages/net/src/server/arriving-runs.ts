@@ -21,8 +21,8 @@ export interface ArrivingRun {
 
 export class ArrivingRuns {
   readonly #submit: (run: ArrivingRun) => void;
-  /** At most one for each group. */
-  readonly #open = new Map<number, ArrivingRun>();
+  /** At most one for each group. Each message gets a new map, because the old tables of one would keep its frames (see `IdMap`). */
+  #open = new Map<number, ArrivingRun>();
 
   constructor(submit: (run: ArrivingRun) => void) {
     this.#submit = submit;
@@ -49,9 +49,9 @@ export class ArrivingRuns {
   /** Must be called before any frame that is no call, and at the end of the message. */
   submitAll(): void {
     if (this.#open.size === 0) return;
-    const runs = [...this.#open.values()];
-    this.#open.clear();
-    for (const run of runs) this.#submit(run);
+    const runs = this.#open;
+    this.#open = new Map();
+    for (const run of runs.values()) this.#submit(run);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Makes several calls and reads in one turn, so that the client, the node and the leader handle them as runs (rule 77).
- * The other programs await each call, and so form none. No call has a signal, which would keep it out of a run.
+ * The other programs await each call, and so form none.
  */
 import { QuorateError } from "@quorate/base";
 import { kv } from "@quorate/kv";
