@@ -27,5 +27,5 @@ test("every scenario illustrates something on the page on the protocol", () => {
 test("the page states every rule, by its number and in order", () => {
   const stated = [...page.matchAll(/^(\d+)\. \*\*/gm)].map((match) => Number(match[1]));
   // The numbers between are on other pages.
-  assert.deepEqual(stated, [...Array.from({ length: 29 }, (_, index) => index + 1), 76, 59, 60, 61, 67, 68]);
+  assert.deepEqual(stated, [...Array.from({ length: 29 }, (_, index) => index + 1), 76, 77, 59, 60, 61, 67, 68]);
 });

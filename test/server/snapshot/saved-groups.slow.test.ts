@@ -175,7 +175,10 @@ test("a group whose data is lost begins again without keys, and owns the same po
     floor: 2,
   });
   assert.deepEqual([head.group, head.slot, head.revision], [3, 1, composite.revision]);
-  assert.deepEqual([...composite.versions.keys()], ["session", RANGES_MACHINE, "quorate.keyspace", "rooms"]);
+  assert.deepEqual(
+    [...composite.versions.keys()],
+    ["session", RANGES_MACHINE, "quorate.keyspace", "quorate.date", "rooms"],
+  );
   const ask = (key: string): Uint8Array =>
     composite.query("rooms", rooms.codecs.query.encode({ kind: "ask", key, query: null }));
   assert.ok(ask(keyIn(3)).length > 0);
