@@ -12,15 +12,17 @@ import { limitMs } from "../../real-time.ts";
 
 const NAMES = Array.from({ length: 400 }, (_, index) => `name ${index}`);
 const OPTIONS = { timeoutMs: limitMs(60_000) };
-/** With this limit, about a twentieth of the data fits into memory. */
+/** With this limit, about a fortieth of the data fits into memory. */
 const LITTLE_MEMORY = ["--limit", "memoryBytesMax=1000000"];
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-cold-"));
 after(() => rmSync(folder, { recursive: true }));
 const [data, snapshots] = [join(folder, "old/1"), join(folder, "old/1/snapshot")];
 const { rooms } = await loadMachines(PRESENT);
-/** The value of the key, and the note of the room, of each name. */
+/** The value of the key of each name. */
 const expected = new Map<string, string>();
+/** With less data in the rooms, the checkpoint that a backup takes would merge all files into one. */
+const noteOf = (name: string): string => expected.get(name)!.repeat(3);
 
 /** Runs the only node of a cluster while `use` runs, and ends it with `signal`. */
 async function withNode(
@@ -54,7 +56,7 @@ async function write(q: Quorate, names: readonly string[], word: string): Promis
       q
         .keyed(rooms)
         .at(name)
-        .call({ note: expected.get(name) }, OPTIONS),
+        .call({ note: noteOf(name) }, OPTIONS),
     ),
   );
 }
@@ -62,7 +64,7 @@ async function write(q: Quorate, names: readonly string[], word: string): Promis
 async function assertColdData(q: Quorate, { endpoints }: Processes): Promise<void> {
   for (const [name, value] of expected) {
     assert.equal((await q.keyspace("cold").get(name, OPTIONS))?.text, value);
-    assert.equal((await q.keyed(rooms).at(name).read(null, OPTIONS)).note, value);
+    assert.equal((await q.keyed(rooms).at(name).read(null, OPTIONS)).note, noteOf(name));
   }
   assert.equal((await q.client.status(`ws://${endpoints[0]}`)).coldGroups, 1);
 }
@@ -86,6 +88,7 @@ test("a backup of a cold group whose snapshot has several files restores all key
   assert.equal(listSnapshots().length, 2);
   const file = join(folder, "backup");
   await withNode("old", LITTLE_MEMORY, "SIGTERM", (_q, nodes) => nodes.run(PRESENT, "snapshot", "save", file));
+  assert.equal(listSnapshots().length, 2);
   await assertRestores(file, "restored");
 });
 
