@@ -11,6 +11,7 @@ export async function buildBrowserModule(): Promise<void> {
   const { outputFiles } = await build({
     ...FOR_BROWSERS,
     entryPoints: [join(root, "packages/sdk/src/browser.ts")],
+    minifySyntax: true,
   });
   mkdirSync(join(root, "dist"), { recursive: true });
   const file = join(root, "dist/browser.mjs");

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { findLeader } from "../../packages/client/src/groups/group-clients.ts";
 import { CLIENT_LIMITS } from "@quorate/client";
 import { scriptedEndpoints } from "./scripted-endpoints.ts";
 import { endpointOf } from "./scripted-nodes.ts";
@@ -50,7 +51,7 @@ test("a node that reports itself as the leader counts more than the reports of o
   open(3, { 2: 3 });
   link(4);
   assert.deepEqual(
-    [2, 3, 4].map((group) => endpoints.findLeader(group)),
+    [2, 3, 4].map((group) => findLeader(endpoints.links, group)),
     [3, 2, 0],
   );
 });

@@ -140,7 +140,7 @@ export { Reader } from "./contract/reader.ts";
 export { SEALED_STATES } from "./state/state-rules.ts";
 export type { Preparing } from "./contract/shardable.ts";
 export type { Wake } from "./contract/wake.ts";
-export { findSettledNumber } from "./session/command.ts";
+export { decodeOpened, decodeRenewed, decodeSettled, findSettledNumber } from "./session/command.ts";
 export { findWorkPhase, isUrgent } from "./compose/urgent.ts";
 export { rulesOf } from "./contract/log-rules.ts";
 export { KEY_RESERVED, notReadyError, RESERVED_WORDS } from "./contract/refuse.ts";

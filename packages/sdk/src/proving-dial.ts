@@ -1,5 +1,5 @@
 import { type CallFrame, type Dial, tryDecode } from "@quorate/client";
-import { sessionResults } from "@quorate/machine";
+import { decodeOpened } from "@quorate/machine";
 
 /**
  * To prove that a session is its own, a client repeats the call that opened the session. Such
@@ -72,7 +72,7 @@ export function createProvingDial(dial: Dial): Dial {
           return;
         }
         const opening = sentOpenings.get(id);
-        const opened = opening && frame.kind === "reply" ? tryDecode(sessionResults.decodeOpened, frame.bytes) : null;
+        const opened = opening && frame.kind === "reply" ? tryDecode(decodeOpened, frame.bytes) : null;
         if (opening !== undefined && opened !== null) {
           openingCalls.add(opened.session, opening);
           provenSessions.add(`${opening.group}/${opened.session}`);

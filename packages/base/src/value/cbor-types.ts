@@ -16,3 +16,6 @@ export const SET_TAG = 258;
 export const EXPLICIT_MAP_TAG = 259;
 export const POSITIVE_BIGINT_TAG = 2;
 export const NEGATIVE_BIGINT_TAG = 3;
+
+/** Maximum nesting depth of containers. Deeper values are refused before they can exhaust the stack. */
+export const VALUE_DEPTH_MAX = 64;

@@ -11,8 +11,7 @@
  * - Replicas refuse records by this count (the log rule `limitsRecordValues`), so the weights must never change.
  */
 import { QuorateError } from "../errors.ts";
-import { ARRAY, BYTES, EXPLICIT_MAP_TAG, MAP, PERSISTENT_MAP_TAG, TAG, TEXT } from "./cbor-types.ts";
-import { VALUE_DEPTH_MAX } from "./flaws.ts";
+import { ARRAY, BYTES, EXPLICIT_MAP_TAG, MAP, PERSISTENT_MAP_TAG, TAG, TEXT, VALUE_DEPTH_MAX } from "./cbor-types.ts";
 
 /** The most values in one request. */
 export const VALUES_MAX = 1_048_576;

@@ -4,9 +4,7 @@ import { isPersistentMap } from "./map-brand.ts";
 import { builtInPrototypeOf } from "./parts.ts";
 import { isDatePrototype } from "./special-value.ts";
 
-/** Maximum nesting depth of containers. Deeper values are refused before they can exhaust the stack. */
-export const VALUE_DEPTH_MAX = 64;
-/** The same for jobs, which are JSON, and for values that are copied before they are checked. */
+/** Like `VALUE_DEPTH_MAX`, for jobs, which are JSON, and for values that are copied before they are checked. */
 export const WALK_DEPTH_MAX = 1_000;
 /** Largest bigint, in bits. The time to decode one grows with the square of its length. */
 export const BIGINT_BITS_MAX = 8192;

@@ -1,5 +1,6 @@
 import { SizeExceeded } from "../codec.ts";
 import { ignoreRejectionsIn } from "./stray-promises.ts";
+import { VALUE_DEPTH_MAX } from "./cbor-types.ts";
 import {
   cannotEncode,
   flawOfArray,
@@ -8,7 +9,6 @@ import {
   flawOfPrimitive,
   flawOfProperty,
   TYPED_ARRAYS,
-  VALUE_DEPTH_MAX,
 } from "./flaws.ts";
 import { freezeContainer } from "./freeze.ts";
 import { type AnyMap, isPersistentMap } from "./map-brand.ts";

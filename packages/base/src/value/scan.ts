@@ -13,8 +13,9 @@ import {
   SPECIAL_VALUE_TAG,
   TAG,
   TEXT,
+  VALUE_DEPTH_MAX,
 } from "./cbor-types.ts";
-import { BIGINT_BITS_MAX, VALUE_DEPTH_MAX } from "./flaws.ts";
+import { BIGINT_BITS_MAX } from "./flaws.ts";
 
 /**
  * The only tags that a value may contain: those of bigints, sets, maps, typed arrays and special

@@ -370,18 +370,6 @@ export class Endpoints {
   }
 
   /**
-   * Returns the node that leads a group, as the connected nodes have reported; 0 if none is known.
-   */
-  findLeader(group: number): number {
-    const reports = this.#links
-      .filter((link) => !link.isLeft && !link.isHeld)
-      .map((link) => ({ node: link.node, leader: link.leaders?.get(group) ?? 0 }));
-    // A new leader reports itself first. The reports of the other nodes may still name the old one.
-    const ownReport = reports.find(({ node, leader }) => leader === node && leader !== 0);
-    return (ownReport ?? reports.find(({ leader }) => leader !== 0))?.leader ?? 0;
-  }
-
-  /**
    * Returns the link of a node, preferably an open one; null if no address of the node is known.
    */
   findLinkOfNode(node: number): Link | null {

@@ -4,6 +4,7 @@ import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
 import { GROUPS_ARGUMENTS } from "../arguments.ts";
 import { CALLER_ARGUMENTS } from "../caller-arguments.ts";
 import type { ClientCore } from "../client-core.ts";
+import type { Link } from "../connections/link.ts";
 import type { GroupCallers, KeyLocation } from "./group-callers.ts";
 import { closedError, type GroupClient } from "./group-client.ts";
 import { GroupMaps } from "./group-maps.ts";
@@ -102,7 +103,7 @@ export class GroupClients implements GroupCallers {
     argument.checkArguments("locate", GROUPS_ARGUMENTS.locate, arguments);
     this.#requireOpen(machine);
     const { group } = await this.router.locate(machine, routingKeyOfRoom(key), options);
-    return { group, leader: this.#core.endpoints.findLeader(group) };
+    return { group, leader: findLeader(this.#core.endpoints.links, group) };
   }
 
   /** Implements `Caller.settle` for the requests of all groups. */
@@ -163,4 +164,14 @@ function numberOf(group: number, endsWithClient: boolean): number {
 /** Returns the range cache of a client that `createClient` has made. */
 export function routerOf({ groups }: { readonly groups: GroupCallers }): RangeRouter {
   return (groups as GroupClients).router;
+}
+
+/** Returns the node that leads a group, as the connected nodes have reported; 0 if none is known. */
+export function findLeader(links: readonly Link[], group: number): number {
+  const reports = links
+    .filter((link) => !link.isLeft && !link.isHeld)
+    .map((link) => ({ node: link.node, leader: link.leaders?.get(group) ?? 0 }));
+  // A new leader reports itself first. The reports of the other nodes may still name the old one.
+  const ownReport = reports.find(({ node, leader }) => leader === node && leader !== 0);
+  return (ownReport ?? reports.find(({ leader }) => leader !== 0))?.leader ?? 0;
 }

@@ -1,5 +1,5 @@
 import { nameRequest, type QuorateError, type RequestId } from "@quorate/base";
-import { sessionResults, type Settled, appliedError } from "@quorate/machine";
+import { decodeSettled, type Settled, appliedError } from "@quorate/machine";
 
 /**
  * The outcome of a request according to the log. A `QuorateError` means that the request was
@@ -10,7 +10,7 @@ export type Settlement = Settled | QuorateError;
 
 /** Decodes the result of a settle command for `request`. */
 export function decodeSettlement(bytes: Uint8Array, request: RequestId): Settlement {
-  const result = sessionResults.decodeSettled(bytes);
+  const result = decodeSettled(bytes);
   if (result.outcome !== "applied") return result;
   return appliedError(request, result.settlement) ?? { outcome: "applied", reply: result.settlement };
 }

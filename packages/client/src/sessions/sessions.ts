@@ -5,7 +5,8 @@ import {
   ORDERED_SESSION_OFFSET,
   type Reply,
   sessionCommands,
-  sessionResults,
+  decodeOpened,
+  decodeRenewed,
 } from "@quorate/machine";
 import { keyedInteger } from "../keyed-random.ts";
 import { limitCall } from "../retry/limit-call.ts";
@@ -359,7 +360,7 @@ export class Sessions {
   /** Begins to use the session that `reply` names. Returns false if another one must be opened. */
   #adopt(reply: Reply, { firstSent, clusterId }: Request): boolean {
     const { limits, drift, outcomes, wakeAt } = this.#options;
-    const opened = tryDecode(sessionResults.decodeOpened, reply.bytes);
+    const opened = tryDecode(decodeOpened, reply.bytes);
     // A cluster that has begun anew uses ids again. Locks and callers of `settle` tell sessions apart by their ids.
     if (opened === null || this.#usedIds.includes(opened.session)) return false;
     const { session: id, ttlMs } = opened;
@@ -393,7 +394,7 @@ export class Sessions {
       if (session !== this.#current) return;
       this.#unansweredRenewals -= 1;
       if (reply === null) return wakeAt(0);
-      const renewed = tryDecode(sessionResults.decodeRenewed, reply.bytes);
+      const renewed = tryDecode(decodeRenewed, reply.bytes);
       // The result of another request shows that another client uses this session.
       if (renewed === null) return this.handleSessionEnd(session);
       session.handleRenewal(request.firstSent!, renewed.ttlMs, reply.revision);

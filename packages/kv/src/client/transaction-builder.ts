@@ -20,7 +20,7 @@ import {
   type TransactionOperation,
 } from "../machine/command.ts";
 import { NESTING_MAX } from "../machine/codecs.ts";
-import { KV_LIMITS } from "../machine/limits.ts";
+import { DEFAULT_NESTING } from "../machine/limits.ts";
 import { toKvError } from "./errors.ts";
 import { encodeValue, checkKey, toEntries, toEntry, toKeyRange, type LifetimeOptions } from "./entry.ts";
 import type {
@@ -173,7 +173,7 @@ function createTransaction(
 
 /** Refuses what no store can decode, before encoding it exhausts the stack. A store may have a lower limit. */
 function limitNesting({ operations, otherwise }: KvTransaction, depth: number): void {
-  if (depth === NESTING_MAX) throw toKvError(refused("TOO_MANY", "nested transactions", depth, KV_LIMITS.nestingMax));
+  if (depth === NESTING_MAX) throw toKvError(refused("TOO_MANY", "nested transactions", depth, DEFAULT_NESTING));
   for (const each of operations) if (each.kind === "transaction") limitNesting(each, depth + 1);
   for (const each of otherwise) if (each.kind === "transaction") limitNesting(each, depth + 1);
 }

@@ -87,12 +87,15 @@ export interface KvLimits {
   readonly progressIntervalRevisions: number;
 }
 
+/** Clients name it in an error, and need no other limit. */
+export const DEFAULT_NESTING = 8;
+
 /** The default limits of the key-value store. `KvLimits` describes each one. */
 export const KV_LIMITS: KvLimits = {
   keyBytesMax: 1024,
   valueBytesMax: 1 << 20,
   operationsMax: 10_000,
-  nestingMax: 8,
+  nestingMax: DEFAULT_NESTING,
   changesMax: 10_000,
   ephemeralKeysMax: 10_000,
   storeBytesMax: 2 ** 32,

@@ -17,14 +17,14 @@ import { requestIdRule as requestId } from "./request-id.ts";
 const { anyOf, anything, callback, duration, flag, knownFields, listOf, optional, options, text, wholeNumber } =
   argument;
 
-const name = text(1, LOCK_NAME_LENGTH_MAX);
+export const name: argument.ArgumentRule = text(1, LOCK_NAME_LENGTH_MAX);
 const names = anyOf(name, listOf(name, 1, LOCKS_PER_REQUEST_MAX));
 const permitCount = wholeNumber(1, PERMITS_MAX);
-const value = argument.bytes(VALUE_BYTES_MAX);
+export const value: argument.ArgumentRule = argument.bytes(VALUE_BYTES_MAX);
 const delayMs = wholeNumber(0, DELAY_MS_MAX);
 const permits = knownFields({ take: permitCount, of: permitCount });
 const queueOptions = { ...CALL_OPTIONS, delayMs, onDelayed: callback, ifAvailable: flag };
-const waitOptions = { ...queueOptions, holdMsMax: duration };
+export const waitOptions: Record<string, argument.ArgumentRule> = { ...queueOptions, holdMsMax: duration };
 const modeOptions = {
   shared: flag,
   mode: argument.oneOf("exclusive", "shared"),
@@ -41,7 +41,6 @@ const leaseOptions = knownFields({
 });
 const WORK_IN_TRANSACT =
   "Remove it. So that the work under the lock takes effect once, do it within q.transact(run, { idempotencyKey, request })";
-const oneLeader: argument.ArgumentRule = (given) => (given === false ? "" : "absent, because only one client leads");
 
 /** The rules that also hold for leases over HTTP and in the shell. */
 export const LEASE_RULES: Readonly<
@@ -52,16 +51,6 @@ export const LOCK_CLIENT_ARGUMENTS: Signature = {
   caller: argument.fields({}),
   clock: argument.fields({}),
   options: options({ drift: anything, owner: text(), drawSecret: callback }),
-};
-export const FENCE_ARGUMENTS: Signature = { options: options({ highestToken: anything, persist: callback }) };
-export const FENCE_RUN_ARGUMENTS: Signature = { token: anything, write: callback };
-export const ELECTION_ARGUMENTS: Signature = { name, caller: argument.fields({}), locks: argument.fields({}) };
-export const PROCLAIM_ARGUMENTS: Signature = { value, options: options(CALL_OPTIONS) };
-export const LEADER_ARGUMENTS: Signature = { options: options(READ_OPTIONS) };
-export const OBSERVE_ARGUMENTS: Signature = { options: options(CALL_OPTIONS) };
-export const CAMPAIGN_ARGUMENTS: Signature = {
-  value: optional(value),
-  options: options({ ...waitOptions, shared: oneLeader, permits: oneLeader }),
 };
 
 /** Argument checks for each method of `LockClient`. */

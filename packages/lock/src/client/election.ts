@@ -11,7 +11,7 @@ import {
   LEADER_ARGUMENTS,
   OBSERVE_ARGUMENTS,
   PROCLAIM_ARGUMENTS,
-} from "./arguments.ts";
+} from "./election-arguments.ts";
 import { lostError, unexpectedAnswerError } from "./errors.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { AcquireOptions, IfAvailableOptions, LockClient } from "./lock-client.ts";

@@ -1,5 +1,8 @@
-import { argument, brandClass, errorAfterWorkBegan, QuorateError } from "@quorate/base";
-import { FENCE_ARGUMENTS, FENCE_RUN_ARGUMENTS } from "./arguments.ts";
+import { argument, brandClass, errorAfterWorkBegan, QuorateError, type Signature } from "@quorate/base";
+
+const { anything, callback, options } = argument;
+const FENCE_ARGUMENTS: Signature = { options: options({ highestToken: anything, persist: callback }) };
+const FENCE_RUN_ARGUMENTS: Signature = { token: anything, write: callback };
 
 /** Options of `Fence`. */
 export interface FenceOptions {

@@ -13,6 +13,8 @@ import {
   expectText,
   type Codec,
   commandVersions,
+  decodeTuple,
+  encodeTuple,
   tupleCodec,
   type Versions,
 } from "@quorate/base";
@@ -207,8 +209,9 @@ export const checkLockName: Check<string> = (value) => {
 };
 const checkDuration = (max: number): Check<number> => checkNumber(0, max);
 
-const checkPermits = checkInt(0, PERMITS_MAX);
-const checkWantFields = checkTuple(checkLockName, checkInt(0, MODES.length - 1), checkPermits, checkPermits);
+const checkPermits = /* @__PURE__ */ checkInt(0, PERMITS_MAX);
+const checkWantFields = /* @__PURE__ */ (() =>
+  checkTuple(checkLockName, checkInt(0, MODES.length - 1), checkPermits, checkPermits))();
 
 const checkWant: Check<readonly [string, number, number, number]> = (value) => {
   const want = checkWantFields(value);
@@ -242,11 +245,17 @@ export const checkDeadline: Check<DeadlineTuple> = (value) => {
   return secret === "" ? [ttlMs, secret] : [checkInt(1, LEASE_TTL_MS_MAX)(ttlMs), checkSecret(secret)];
 };
 
-const checkLeaseDeadline: Check<DeadlineTuple> = checkTuple(checkInt(1, LEASE_TTL_MS_MAX), checkSecret);
+const checkLeaseDeadline: Check<DeadlineTuple> = /* @__PURE__ */ checkTuple(
+  /* @__PURE__ */ checkInt(1, LEASE_TTL_MS_MAX),
+  checkSecret,
+);
 
 export type RequesterTuple = readonly [tokenName: string, hasOwner: boolean];
 
-export const checkRequester: Check<RequesterTuple> = checkTuple(checkText(TOKEN_NAME_LENGTH_MAX), checkBoolean);
+export const checkRequester: Check<RequesterTuple> = /* @__PURE__ */ checkTuple(
+  /* @__PURE__ */ checkText(TOKEN_NAME_LENGTH_MAX),
+  checkBoolean,
+);
 
 export function encodeRequester({ tokenName, hasOwner }: Requester): RequesterTuple {
   return [tokenName.slice(0, TOKEN_NAME_LENGTH_MAX).toWellFormed(), hasOwner];
@@ -256,7 +265,7 @@ export function decodeRequester([tokenName, hasOwner]: RequesterTuple): Requeste
   return { tokenName, hasOwner };
 }
 
-const checkLockNames = checkList(checkLockName, LOCKS_PER_REQUEST_MAX);
+const checkLockNames = /* @__PURE__ */ checkList(checkLockName, LOCKS_PER_REQUEST_MAX);
 
 /** A node checks rights by the names, so a `withdraw` without any would let every token leave tombstones. */
 const checkSomeLockNames: Check<readonly string[]> = (value) => {
@@ -282,12 +291,12 @@ const ACQUIRE_CHECKS = [
   checkId,
   checkWants,
   checkBoolean,
-  checkDuration(DELAY_MS_MAX),
-  checkDuration(SESSION_TTL_MS_MAX),
-  checkBytes(VALUE_BYTES_MAX),
+  /* @__PURE__ */ checkDuration(DELAY_MS_MAX),
+  /* @__PURE__ */ checkDuration(SESSION_TTL_MS_MAX),
+  /* @__PURE__ */ checkBytes(VALUE_BYTES_MAX),
 ] as const;
 
-const commandTuples = tupleCodec(
+const checkCommandTuple = /* @__PURE__ */ (() =>
   checkKinds({
     1: checkTuple(checkOneOf(1), ...ACQUIRE_CHECKS),
     2: checkTuple(checkOneOf(2), checkId),
@@ -302,8 +311,8 @@ const commandTuples = tupleCodec(
     11: checkTuple(checkOneOf(11), checkLeaseKey),
     12: checkTuple(checkOneOf(12), ...ACQUIRE_CHECKS, checkLeaseDeadline, checkRequester),
     13: checkTuple(checkOneOf(13), checkSecret, checkSomeLockNames, checkBytes(VALUE_BYTES_MAX), checkRequester),
-  }),
-);
+  }))();
+const encodeCommandTuple: (tuple: ReturnType<typeof checkCommandTuple>) => Uint8Array = encodeTuple;
 
 /** Encodes the locks of a lock request as tuples, for commands and images. */
 export function encodeWants(wants: readonly Want[]): readonly (readonly [string, number, number, number])[] {
@@ -362,43 +371,37 @@ export function encodeCommand(command: LockCommand): Uint8Array {
     case "acquire": {
       const { claim, wants, wait, delayMs, sessionTtlMs, value, deadline, requester } = command;
       const terms = [claim, encodeWants(wants), wait, delayMs, sessionTtlMs, value] as const;
-      if (deadline === undefined) return commandTuples.encode([1, ...terms]);
+      if (deadline === undefined) return encodeCommandTuple([1, ...terms]);
       const leaseTerms = [...terms, [deadline.ttlMs, deadline.secret]] as const;
-      return commandTuples.encode(
+      return encodeCommandTuple(
         requester === undefined ? [8, ...leaseTerms] : [12, ...leaseTerms, encodeRequester(requester)],
       );
     }
     case "withdraw":
-      return commandTuples.encode([
-        13,
-        command.secret,
-        command.locks,
-        command.value,
-        encodeRequester(command.requester),
-      ]);
+      return encodeCommandTuple([13, command.secret, command.locks, command.value, encodeRequester(command.requester)]);
     case "collect":
-      return commandTuples.encode([9, command.claim]);
+      return encodeCommandTuple([9, command.claim]);
     case "extend":
-      return commandTuples.encode([10, encodeLeaseKey(command.lease), command.ttlMs]);
+      return encodeCommandTuple([10, encodeLeaseKey(command.lease), command.ttlMs]);
     case "release-lease":
-      return commandTuples.encode([11, encodeLeaseKey(command.lease)]);
+      return encodeCommandTuple([11, encodeLeaseKey(command.lease)]);
     case "cancel":
-      return commandTuples.encode([2, command.claim]);
+      return encodeCommandTuple([2, command.claim]);
     case "release":
-      return commandTuples.encode([3, command.claim, command.token]);
+      return encodeCommandTuple([3, command.claim, command.token]);
     case "confirm":
-      return commandTuples.encode([4, command.claims]);
+      return encodeCommandTuple([4, command.claims]);
     case "force":
-      return commandTuples.encode([5, command.lock, command.token, command.now, command.reason]);
+      return encodeCommandTuple([5, command.lock, command.token, command.now, command.reason]);
     case "proclaim":
-      return commandTuples.encode([6, command.claim, command.token, command.value]);
+      return encodeCommandTuple([6, command.claim, command.token, command.value]);
     case "dequeue":
-      return commandTuples.encode([7, command.claims]);
+      return encodeCommandTuple([7, command.claims]);
   }
 }
 
 function decodeCommand(bytes: Uint8Array): LockCommand {
-  const tuple = commandTuples.decode(bytes);
+  const tuple = checkCommandTuple(decodeTuple(bytes));
   switch (tuple[0]) {
     case 1: {
       const [, claim, wants, wait, delayMs, sessionTtlMs, value] = tuple;

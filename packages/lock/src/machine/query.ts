@@ -10,6 +10,8 @@ import {
   checkText,
   checkTuple,
   type Codec,
+  decodeTuple,
+  encodeTuple,
   tupleCodec,
 } from "@quorate/base";
 
@@ -124,7 +126,7 @@ export type LockEvent =
 const STATES: readonly ClaimState[] = ["queued", "held", "revoked", "lost"];
 const MODES: readonly LockMode[] = ["exclusive", "shared", "permits"];
 
-const queryTuples = tupleCodec(
+const checkQueryTuple = /* @__PURE__ */ (() =>
   checkKinds({
     1: checkTuple(checkOneOf(1), checkLockName),
     2: checkTuple(
@@ -137,8 +139,8 @@ const queryTuples = tupleCodec(
     4: checkTuple(checkOneOf(4), checkId, checkId),
     5: checkTuple(checkOneOf(5), checkLockName),
     6: checkTuple(checkOneOf(6)),
-  }),
-);
+  }))();
+const encodeQueryTuple: (tuple: ReturnType<typeof checkQueryTuple>) => Uint8Array = encodeTuple;
 
 /** Encodes and decodes queries. Clients import only their half of each codec. */
 export const queryCodec: Codec<LockQuery> = { encode: encodeQuery, decode: decodeQuery };
@@ -146,22 +148,22 @@ export const queryCodec: Codec<LockQuery> = { encode: encodeQuery, decode: decod
 export function encodeQuery(query: LockQuery): Uint8Array {
   switch (query.kind) {
     case "describe":
-      return queryTuples.encode([1, query.lock]);
+      return encodeQueryTuple([1, query.lock]);
     case "list":
-      return queryTuples.encode([2, query.prefix, query.after, query.limit]);
+      return encodeQueryTuple([2, query.prefix, query.after, query.limit]);
     case "validate":
-      return queryTuples.encode([3, query.lock, query.token]);
+      return encodeQueryTuple([3, query.lock, query.token]);
     case "claim":
-      return queryTuples.encode([4, query.session, query.claim]);
+      return encodeQueryTuple([4, query.session, query.claim]);
     case "leader":
-      return queryTuples.encode([5, query.lock]);
+      return encodeQueryTuple([5, query.lock]);
     case "audit":
-      return queryTuples.encode([6]);
+      return encodeQueryTuple([6]);
   }
 }
 
 function decodeQuery(bytes: Uint8Array): LockQuery {
-  const tuple = queryTuples.decode(bytes);
+  const tuple = checkQueryTuple(decodeTuple(bytes));
   switch (tuple[0]) {
     case 1:
       return { kind: "describe", lock: tuple[1] };
@@ -352,20 +354,18 @@ export function decodeAnswer(bytes: Uint8Array): LockAnswer {
   }
 }
 
-const watchTuples = tupleCodec(
+const checkWatchTuple = /* @__PURE__ */ (() =>
   checkKinds({
     1: checkTuple(checkOneOf(1), checkId, checkId),
     2: checkTuple(checkOneOf(2), checkLockName),
-  }),
-);
+  }))();
+const encodeWatchTuple: (tuple: ReturnType<typeof checkWatchTuple>) => Uint8Array = encodeTuple;
 
 /** Encodes and decodes watch requests. */
 export const watchCodec: Codec<LockWatch> = { encode: encodeWatch, decode: decodeWatch };
 
 export function encodeWatch(watch: LockWatch): Uint8Array {
-  return watch.kind === "claim"
-    ? watchTuples.encode([1, watch.session, watch.claim])
-    : watchTuples.encode([2, watch.lock]);
+  return watch.kind === "claim" ? encodeWatchTuple([1, watch.session, watch.claim]) : encodeWatchTuple([2, watch.lock]);
 }
 
 /** False also for a request that is invalid, which the machine refuses with the reason. */
@@ -378,7 +378,7 @@ export function isLockRequestWatch(bytes: Uint8Array): boolean {
 }
 
 function decodeWatch(bytes: Uint8Array): LockWatch {
-  const tuple = watchTuples.decode(bytes);
+  const tuple = checkWatchTuple(decodeTuple(bytes));
   return tuple[0] === 1 ? { kind: "claim", session: tuple[1], claim: tuple[2] } : { kind: "leader", lock: tuple[1] };
 }
 

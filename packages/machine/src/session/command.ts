@@ -178,7 +178,7 @@ export function findSettledNumber(machine: string, command: Uint8Array): number 
 
 /**
  * Encodes and decodes the results of session commands. The decoders throw `TypeError` for invalid
- * bytes.
+ * bytes. Clients import only the decoders.
  */
 export const sessionResults: {
   encodeOpened(result: OpenResult): Uint8Array;
@@ -191,15 +191,9 @@ export const sessionResults: {
   decodeSettled(bytes: Uint8Array): SettleResult;
 } = {
   encodeOpened: ({ session, ttlMs }) => openedCodec.encode([session, ttlMs]),
-  decodeOpened(bytes) {
-    const [session, ttlMs] = openedCodec.decode(bytes);
-    return { session, ttlMs };
-  },
+  decodeOpened,
   encodeRenewed: ({ ttlMs, expiresAtLogTimeMs }) => renewedCodec.encode([ttlMs, expiresAtLogTimeMs]),
-  decodeRenewed(bytes) {
-    const [ttlMs, expiresAtLogTimeMs] = renewedCodec.decode(bytes);
-    return { ttlMs, expiresAtLogTimeMs };
-  },
+  decodeRenewed,
   encodeClosed: () => closedCodec.encode([]),
   decodeClosed(bytes) {
     closedCodec.decode(bytes);
@@ -216,17 +210,29 @@ export const sessionResults: {
         return settledCodec.encode([FORGOTTEN]);
     }
   },
-  decodeSettled(bytes) {
-    const tuple = settledCodec.decode(bytes);
-    switch (tuple[0]) {
-      case APPLIED: {
-        const [, error, result, revision, logTimeMs] = tuple;
-        return { outcome: "applied", settlement: { error, bytes: result, revision, logTimeMs } };
-      }
-      case NOT_APPLIED:
-        return { outcome: "not-applied" };
-      case FORGOTTEN:
-        return { outcome: "forgotten" };
-    }
-  },
+  decodeSettled,
 };
+
+export function decodeOpened(bytes: Uint8Array): OpenResult {
+  const [session, ttlMs] = openedCodec.decode(bytes);
+  return { session, ttlMs };
+}
+
+export function decodeRenewed(bytes: Uint8Array): RenewResult {
+  const [ttlMs, expiresAtLogTimeMs] = renewedCodec.decode(bytes);
+  return { ttlMs, expiresAtLogTimeMs };
+}
+
+export function decodeSettled(bytes: Uint8Array): SettleResult {
+  const tuple = settledCodec.decode(bytes);
+  switch (tuple[0]) {
+    case APPLIED: {
+      const [, error, result, revision, logTimeMs] = tuple;
+      return { outcome: "applied", settlement: { error, bytes: result, revision, logTimeMs } };
+    }
+    case NOT_APPLIED:
+      return { outcome: "not-applied" };
+    case FORGOTTEN:
+      return { outcome: "forgotten" };
+  }
+}
