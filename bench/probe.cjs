@@ -6,6 +6,7 @@ const { createServer } = require("node:net");
 const { join } = require("node:path");
 const { constants, PerformanceObserver } = require("node:perf_hooks");
 const { createInterface } = require("node:readline");
+const { setFlagsFromString } = require("node:v8");
 const { isMainThread } = require("node:worker_threads");
 
 let fullCollections = 0;
@@ -43,6 +44,8 @@ async function answer(socket) {
 }
 
 if (isMainThread) {
+  // A side rests between its turns. V8 would then shrink its heap, which it does not do under a steady load.
+  setFlagsFromString("--memory-reducer-gc-count=0");
   new PerformanceObserver(countCollections).observe({ type: "gc" });
   // A failure ends the process, as an unhandled rejection.
   createServer((socket) => void answer(socket))
