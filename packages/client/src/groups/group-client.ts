@@ -23,6 +23,7 @@ import { limitCall } from "../retry/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
 import { findSizeRefusal } from "../request-size.ts";
 import { waitError } from "../requests/request-errors.ts";
+import { CallContent } from "../requests/request.ts";
 import { Requests } from "../requests/requests.ts";
 import type { Session } from "../requests/session.ts";
 import { Sessions } from "../sessions/sessions.ts";
@@ -124,7 +125,7 @@ export class GroupClient implements Caller {
     const refusal = this.#findRefusal("call", machine, command);
     if (refusal !== null) return Promise.reject(refusal);
     this.#noteRequest();
-    return this.#requests.ask({ kind: "call", machine, bytes: command }, options);
+    return this.#requests.ask(new CallContent(machine, command), options);
   }
 
   read(machine: string, query: Uint8Array, options: RevisionReadOptions = {}): Promise<Reply> {

@@ -69,10 +69,24 @@ export interface RequestOwner {
   leaseTime(): LeaseTime;
 }
 
+/**
+ * A command. It gets a request number, and is applied exactly once. This is a class, because V8 may create literals that
+ * outlive a round trip in its old generation.
+ */
+export class CallContent {
+  readonly kind = "call";
+  readonly machine: string;
+  readonly bytes: Uint8Array;
+
+  constructor(machine: string, bytes: Uint8Array) {
+    this.machine = machine;
+    this.bytes = bytes;
+  }
+}
+
 /** The command or the query that a request sends. */
 export type RequestContent =
-  /** A command. It gets a request number, and is applied exactly once. */
-  | { readonly kind: "call"; readonly machine: string; readonly bytes: Uint8Array }
+  | CallContent
   | {
       readonly kind: "read";
       readonly machine: string;

@@ -38,7 +38,7 @@ import {
   readWord,
 } from "./check.ts";
 import { decodeErrorItems, encodeErrorItems } from "./error-frame.ts";
-import { countGroupable, decodeCalls, encodeCalls, GROUPED_CALLS_MAX } from "./grouped-calls.ts";
+import { BLANK_CALL, countGroupable, decodeCalls, encodeCalls, GROUPED_CALLS_MAX } from "./grouped-calls.ts";
 import { decodeStatus, encodeStatus } from "./status.ts";
 import { ClientTag, MEMBER_ACTIONS, NO_REQUEST_ID, READ_LEVELS, NODE_FEATURES, ServerTag } from "./tags.ts";
 
@@ -232,8 +232,8 @@ function readId(item: Item): number {
 
 function decodeCall(item: Item, { group, passOn }: Route): CallFrame {
   checkItemSize(item, 7);
-  const call: Writable<Extract<ClientFrame, { kind: "call" }>> = {
-    kind: "call",
+  const call: Writable<CallFrame> = {
+    ...BLANK_CALL,
     id: readId(item),
     group,
     passOn,

@@ -38,6 +38,19 @@ export function encodeCalls(calls: readonly CallFrame[]): Item {
   return [ClientTag.calls, id, session, number, releasedTo, machine, calls.map(({ command }) => command)];
 }
 
+/** Decoded calls are copies of this, because V8 may create literals that outlive a round trip in its old generation. */
+export const BLANK_CALL: CallFrame = {
+  kind: "call",
+  id: 0,
+  group: 0,
+  passOn: false,
+  session: 0,
+  number: 0,
+  releasedTo: 0,
+  machine: "",
+  command: /* @__PURE__ */ new Uint8Array(0),
+};
+
 /** @param countMax - what the earlier items of the message have left of `GROUPED_CALLS_MAX`. */
 export function decodeCalls(item: Item, { group, passOn }: Route, countMax: number): readonly CallFrame[] {
   checkItemSize(item, 7);
@@ -52,7 +65,7 @@ export function decodeCalls(item: Item, { group, passOn }: Route, countMax: numb
   const releasedTo = readNatural(item[4]);
   const machine = readText(item[5]);
   return commands.map((command, offset) => ({
-    kind: "call",
+    ...BLANK_CALL,
     id: id + offset,
     group,
     passOn,
