@@ -3,7 +3,7 @@ import { type Codec, SizeExceeded } from "./codec.ts";
 import { freeBytes, LARGE_BYTES_MIN } from "./free-bytes.ts";
 import { plainBytes } from "./plain-bytes.ts";
 import { copyOf } from "./small-copies.ts";
-import { decodeUtf8, isWellFormed } from "./utf8.ts";
+import { decodeUtf8 } from "./utf8.ts";
 import { type Gap, TupleParts } from "./tuple-parts.ts";
 
 /**
@@ -164,7 +164,7 @@ function writeUtf8(text: string, bytesMax: number): void {
     );
     written += utf8Encoder.encodeInto(text.slice(read), scratch.subarray(start + written)).written;
   }
-  if (written !== text.length && !isWellFormed(text))
+  if (written !== text.length && !text.isWellFormed())
     throw new TypeError("Cannot encode a string with half a surrogate pair: it has no UTF-8.");
   if (writtenBytes + written > bytesMax) throw new SizeExceeded(bytesMax);
   writeHead(TEXT, written);

@@ -22,8 +22,3 @@ export function decodeUtf8(bytes: Uint8Array, from: number, end: number): string
   }
   return decoder.decode(bytes.subarray(from, end));
 }
-
-/** Whether a text has a UTF-8 form: it must not contain half a surrogate pair. */
-export function isWellFormed(text: string): boolean {
-  return text.isWellFormed();
-}

@@ -1,5 +1,4 @@
 /** The rules for values that can be encoded. Each function looks at one value, not at its parts. */
-import { isWellFormed } from "../utf8.ts";
 import { isPersistentMap } from "./map-brand.ts";
 import { builtInPrototypeOf } from "./parts.ts";
 import { isDatePrototype } from "./special-value.ts";
@@ -38,7 +37,7 @@ const findGetter = Function.prototype.call.bind(Reflect.get(Object.prototype, "_
 export function flawOfPrimitive(value: unknown): string | null {
   switch (typeof value) {
     case "string":
-      return isWellFormed(value) ? null : "a string with half a surrogate pair";
+      return value.isWellFormed() ? null : "a string with half a surrogate pair";
     case "bigint":
       return BigInt.asIntN(BIGINT_BITS_MAX, value) === value ? null : `a bigint of over ${BIGINT_BITS_MAX} bits`;
     case "function":
@@ -83,7 +82,7 @@ function hasSymbols(object: object): boolean {
 /** Returns why a property of an array or a plain object cannot be encoded, whatever its value. */
 export function flawOfProperty(object: object, key: string | number): string | null {
   if (key === "__proto__") return `a property with the key "__proto__"`;
-  if (typeof key === "string" && !isWellFormed(key)) return "a property whose key has half a surrogate pair";
+  if (typeof key === "string" && !key.isWellFormed()) return "a property whose key has half a surrogate pair";
   return findGetter(object, key) === undefined ? null : "a property with a getter";
 }
 
