@@ -37,6 +37,8 @@ const [FALSE, TRUE, NULL, FLOAT_64] = [0xf4, 0xf5, 0xf6, 0xfb] as const;
 const NAN_BITS = 0x7ff8000000000000n;
 /** For one UTF-16 code unit. */
 const UTF8_BYTES_MAX = 3;
+/** By length. An array that begins without nulls is one of integers for V8, which converts it at a high cost. */
+const BLANKS = Array.from({ length: 16 }, (_, length): unknown[] => Array.from({ length }, () => null));
 const TOO_SHORT = "it ends too early";
 const utf8Encoder = new TextEncoder();
 const floatBytes = new Uint8Array(8);
@@ -210,9 +212,8 @@ function resizeScratch(length: number, keptBytes: number): void {
 
 /** Reads `count` items, from `readBytes` on. */
 function readItems(bytes: Uint8Array, count: number, depth: number, isPooled: boolean): unknown[] {
-  // Allocate short arrays at their full length, which is faster. Let long ones grow instead:
-  // hostile input may claim a huge length, which must not cost memory.
-  const items: unknown[] = count <= 256 ? new Array<unknown>(count) : [];
+  // Long arrays grow: hostile input may claim a huge length, which must not cost memory.
+  const items = BLANKS[count < BLANKS.length ? count : 1]!.slice();
   const { length } = bytes;
   for (let index = 0; index < count; index++) {
     if (readBytes >= length) throw malformed(TOO_SHORT);
