@@ -12,6 +12,7 @@
  * - A client that closes keeps its sessions, and so its leases, until steps 1 and 2 have ended, or for `CLOSE_WAIT_MS`.
  */
 /* oxlint-disable no-restricted-globals, oxc/no-async-await -- clients call this, machines never do */
+import { IdMap } from "./id-map.ts";
 import type { Clock } from "./clock.ts";
 import { onAbort } from "./on-abort.ts";
 import { errorAfterWorkBegan } from "./work-outcome.ts";
@@ -46,14 +47,15 @@ interface RunSteps<T> {
 export class LeasedRuns {
   readonly #closing: AbortController = new AbortController();
   readonly #ended: AbortController = new AbortController();
-  readonly #running: Set<RunLease> = new Set();
+  readonly #running = new IdMap<RunLease>();
+  #lastId = 0;
   #closed: Promise<void> | null = null;
   #onIdle: (() => void) | null = null;
 
   constructor() {
     // Within an event listener, a user's callback that throws cannot keep the client from closing.
     onAbort(this.#closing.signal, () => {
-      for (const lease of this.#running) lease.interrupt();
+      for (const lease of this.#running.values()) lease.interrupt();
     });
   }
 
@@ -69,7 +71,8 @@ export class LeasedRuns {
   /** @throws what a step throws, or the reason of the signal if the run was interrupted. */
   async run<T>(lease: RunLease, steps: RunSteps<T>): Promise<T> {
     const { signal } = lease;
-    this.#running.add(lease);
+    const id = ++this.#lastId;
+    this.#running.set(id, lease);
     try {
       if (this.isClosing) lease.interrupt();
       signal.throwIfAborted();
@@ -78,7 +81,7 @@ export class LeasedRuns {
       if (steps.record !== undefined) await steps.record(result);
       return result;
     } finally {
-      this.#running.delete(lease);
+      this.#running.delete(id);
       if (this.#running.size === 0) this.#onIdle?.();
       if (steps.cleanUp !== undefined) await steps.cleanUp();
     }

@@ -93,15 +93,15 @@ export class Session implements SessionLease {
     return this.#lastNumber > this.#releasedTo;
   }
 
-  remainingMs(): number {
+  remainingMs(now?: LeaseTime): number {
     if (this.isOver) return 0;
-    const remainingMs = this.#localLease.remainingMs();
+    const remainingMs = this.#localLease.remainingMs(now);
     if (remainingMs < this.#ttlMs / 3) this.#renewalMayBeDue();
     return remainingMs;
   }
 
-  endsInMs(): number {
-    return this.isOver ? 0 : this.#localLease.endsInMs();
+  endsInMs(now?: LeaseTime): number {
+    return this.isOver ? 0 : this.#localLease.endsInMs(now);
   }
 
   onRenewed(renewed: () => void): () => void {

@@ -172,7 +172,9 @@ export class HeldLock implements ConfirmedRequest, AsyncClosable {
   remainingMs(): number {
     argument.checkArguments("held.remainingMs", {}, arguments);
     const { state } = this;
-    return state === "lost" || state === "released" ? 0 : Math.max(0, Math.min(this.#certainMs(), this.#holdLeftMs()));
+    if (state === "lost" || state === "released") return 0;
+    const now = this.#confirmer.lease.clock.read();
+    return Math.max(0, Math.min(this.#certainMs(now), this.#holdLeftMs(now)));
   }
 
   /**
@@ -187,7 +189,8 @@ export class HeldLock implements ConfirmedRequest, AsyncClosable {
     argument.checkArguments("held.assertHeld", {}, arguments);
     const { state } = this;
     if (state === "lost" || state === "released") throw this.#lostError();
-    if (!(this.#certainMs() > 0)) throw inDoubtError(this.names.join(", "), this.token);
+    if (!(this.#certainMs(this.#confirmer.lease.clock.read()) > 0))
+      throw inDoubtError(this.names.join(", "), this.token);
   }
 
   /**
@@ -261,14 +264,15 @@ export class HeldLock implements ConfirmedRequest, AsyncClosable {
     const { lease } = this.#confirmer;
     if (lease.ended.aborted) return this.#markLost(this.#explainSessionEnd());
     if (interruptedLocks.has(this)) return this.#markLost(lossOf("lock-client-closing"));
-    const holdLeftMs = this.#holdLeftMs();
+    const now = lease.clock.read();
+    const holdLeftMs = this.#holdLeftMs(now);
     if (holdLeftMs <= 0) return this.#markLost(this.#heldTooLong());
-    const endsInMs = Math.min(lease.endsInMs(), this.#localLease.endsInMs());
+    const endsInMs = Math.min(lease.endsInMs(now), this.#localLease.endsInMs(now));
     if (!(endsInMs > 0)) return this.#markLost(lossOf(this.#isRevoked ? "lock-revoked" : "lock-not-confirmed"));
-    const leftMs = this.#leaseLeftMs();
+    const leftMs = this.#leaseLeftMs(now);
     const jeopardyMs = localLeaseMs(this.#confirmationTtlMs, this.#drift) * JEOPARDY_FRACTION;
     const wasInDoubt = this.#isInDoubt;
-    const certainMs = this.#certainMs(leftMs);
+    const certainMs = this.#certainMs(now, leftMs);
     this.#isInDoubt = !(certainMs > 0);
     if (this.#isInDoubt && !wasInDoubt) this.#confirmer.confirm();
     this.#changeState(leftMs < jeopardyMs || this.#isInDoubt || this.#isRevoked ? "jeopardy" : "held");
@@ -314,19 +318,18 @@ export class HeldLock implements ConfirmedRequest, AsyncClosable {
     return lossOf("lock-held-too-long", ` (${this.#holdMsMax} ms)`);
   }
 
-  #leaseLeftMs(): number {
-    return Math.min(this.#confirmer.lease.remainingMs(), this.#localLease.remainingMs());
+  #leaseLeftMs(now: LeaseTime): number {
+    return Math.min(this.#confirmer.lease.remainingMs(now), this.#localLease.remainingMs(now));
   }
 
   /** The time for which the log certainly keeps the lock request, even if a step of the wall clock was a pause. */
-  #certainMs(leaseLeftMs: number = this.#leaseLeftMs()): number {
-    return Math.min(leaseLeftMs, this.#holdLease?.remainingMs() ?? Infinity);
+  #certainMs(now: LeaseTime, leaseLeftMs: number = this.#leaseLeftMs(now)): number {
+    return Math.min(leaseLeftMs, this.#holdLease?.remainingMs(now) ?? Infinity);
   }
 
-  #holdLeftMs(): number {
+  #holdLeftMs(now: LeaseTime): number {
     if (this.#holdEndMs === Infinity) return Infinity;
-    const ownMs = this.#holdEndMs - this.#confirmer.lease.clock.read().elapsedMsMin;
-    return Math.min(ownMs, this.#holdLease?.endsInMs() ?? Infinity);
+    return Math.min(this.#holdEndMs - now.elapsedMsMin, this.#holdLease?.endsInMs(now) ?? Infinity);
   }
 
   #isOver(): boolean {

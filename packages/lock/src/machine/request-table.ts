@@ -1,8 +1,10 @@
+import { IdMap } from "@quorate/base";
 import type { LockRequest, Want } from "./lock-request.ts";
 import { listWaitingCopies } from "./copies.ts";
 import type { LockCounter } from "./counts.ts";
 import { RequestEndTimes } from "./delay.ts";
 import { LockQueue } from "./lock-queue.ts";
+import { RenewedMap } from "./renewed-map.ts";
 
 /**
  * All lock requests, waiting or granted, with indexes by lock, by session, by secret and by end
@@ -10,13 +12,8 @@ import { LockQueue } from "./lock-queue.ts";
  * creates the indexes again.
  */
 export class LockRequestTable {
-  /** Lock requests by their `sequence`, in ascending order. */
-  readonly requests: Map<number, LockRequest> = new Map();
-  /**
-   * Locks that at least one lock request occupies or waits for. A free lock has no entry. Its last fencing
-   * token need not be stored: each token is the revision of the grant, so the next token is higher.
-   */
-  readonly locks: Map<string, LockQueue> = new Map();
+  readonly #requests = new RenewedMap<number, LockRequest>();
+  readonly #locks = new RenewedMap<string, LockQueue>();
   readonly endTimes: RequestEndTimes = new RequestEndTimes();
   /** The sum of the names of all lock requests that are or will be leases. */
   leasedNameCount = 0;
@@ -26,7 +23,7 @@ export class LockRequestTable {
    * The sequence number of each lock request, by the session and `id` of each copy that a session owns. Lost requests
    * are left out.
    */
-  readonly #bySession = new Map<number, Map<number, number>>();
+  readonly #bySession = new Map<number, IdMap<number>>();
   /** The sequence number of each lease that is not lost, by the session and `id` of each of its recipients. */
   readonly #byRecipient = new Map<string, number>();
   /** The sequence number of each lock request that is or will be a lease, unless it is lost. */
@@ -36,6 +33,19 @@ export class LockRequestTable {
   /** @param onChanged - called for every lock request that was added, changed or removed. */
   constructor(onChanged: (request: LockRequest) => void) {
     this.#onChanged = onChanged;
+  }
+
+  /** Lock requests by their `sequence`, in ascending order. */
+  get requests(): ReadonlyMap<number, LockRequest> {
+    return this.#requests.entries;
+  }
+
+  /**
+   * Locks that at least one lock request occupies or waits for. A free lock has no entry. Its last fencing
+   * token need not be stored: each token is the revision of the grant, so the next token is higher.
+   */
+  get locks(): ReadonlyMap<string, LockQueue> {
+    return this.#locks.entries;
   }
 
   find(session: number, id: number): LockRequest | null {
@@ -80,10 +90,10 @@ export class LockRequestTable {
   /** Adds a new lock request in any state. Its `sequence` must be greater than that of all others. */
   add(newRequest: LockRequest): void {
     const request = { ...newRequest, wants: newRequest.wants.map((want) => this.#shareName(want)) };
-    this.requests.set(request.sequence, request);
+    this.#requests.set(request.sequence, request);
     for (const want of request.wants) {
       let lock = this.locks.get(want.lock);
-      if (lock === undefined) this.locks.set(want.lock, (lock = new LockQueue(want.lock)));
+      if (lock === undefined) this.#locks.set(want.lock, (lock = new LockQueue(want.lock)));
       if (request.state === "queued") lock.enqueue(request, want);
       else lock.occupy(request, want);
     }
@@ -98,7 +108,7 @@ export class LockRequestTable {
    */
   replace(request: LockRequest): void {
     const before = this.getRequest(request.sequence);
-    this.requests.set(request.sequence, request);
+    this.#requests.set(request.sequence, request);
     if (before.state === "queued" && request.state !== "queued") {
       for (const want of request.wants) this.locks.get(want.lock)!.occupy(request, want);
     }
@@ -115,10 +125,10 @@ export class LockRequestTable {
   }
 
   remove(request: LockRequest): void {
-    this.requests.delete(request.sequence);
+    this.#requests.delete(request.sequence);
     for (const want of request.wants) {
       const lock = this.locks.get(want.lock)!;
-      if (lock.requestCount === 1) this.locks.delete(want.lock);
+      if (lock.requestCount === 1) this.#locks.delete(want.lock);
       else if (request.state === "queued") lock.dequeue(request, want);
       else lock.vacate(request, want);
     }
@@ -162,8 +172,8 @@ export class LockRequestTable {
   }
 }
 
-function createIdMap(): Map<number, number> {
-  return new Map();
+function createIdMap(): IdMap<number> {
+  return new IdMap();
 }
 
 function copyKey(session: number, id: number): string {

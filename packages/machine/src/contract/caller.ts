@@ -87,8 +87,10 @@ export interface SessionLease {
    * Returns for how many milliseconds the client may still rely on the session. This time ends
    * before the log can expire the session. At 0 or less, the session may have ended. A renewal may
    * make the value positive again.
+   *
+   * @param now - a fresh reading of `clock`, if the caller has one.
    */
-  remainingMs(): number;
+  remainingMs(now?: LeaseTime): number;
   /**
    * Returns the number of milliseconds until the client must treat the session as ended. A renewal
    * can prolong this time.
@@ -96,7 +98,7 @@ export interface SessionLease {
    * If the wall clock jumps ahead, `remainingMs()` drops immediately, but this value does not. The
    * jump does not prove that time has passed, because somebody may have set the clock.
    */
-  endsInMs(): number;
+  endsInMs(now?: LeaseTime): number;
   /**
    * Calls `renewed` after each renewal that prolongs the lease. Returns the function that
    * unregisters `renewed`.

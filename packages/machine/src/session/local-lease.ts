@@ -53,8 +53,8 @@ export class LocalLease {
    * less, the client must not rely on it any more. The value drops immediately if the machine slept
    * or the wall clock was set forward.
    */
-  remainingMs(): number {
-    return this.#spanMs - (this.#clock.read().elapsedMsMax - this.sent.elapsedMsMax);
+  remainingMs(now: LeaseTime = this.#clock.read()): number {
+    return this.#spanMs - (now.elapsedMsMax - this.sent.elapsedMsMax);
   }
 
   /**
@@ -65,8 +65,8 @@ export class LocalLease {
    * only `remainingMs()` is 0 or less, the client must ask the log whether it still has the session
    * or lock.
    */
-  endsInMs(): number {
-    return this.#spanMs - (this.#clock.read().elapsedMsMin - this.sent.elapsedMsMin);
+  endsInMs(now: LeaseTime = this.#clock.read()): number {
+    return this.#spanMs - (now.elapsedMsMin - this.sent.elapsedMsMin);
   }
 
   /** Returns whether this lease ends later than `other`. */
