@@ -52,7 +52,7 @@ test("a socket whose owner ignores the drain sends without a callback", () => {
   const send = (...values: unknown[]) => written.push(values);
   const inner = Object.assign(new EventEmitter(), { readyState: WebSocket.OPEN, send });
   wrapNodeSocket(inner, { ...eventsInto([]), ignoresDrained: true }).send(GARBAGE);
-  assert.deepEqual(written, [[GARBAGE]]);
+  assert.deepEqual(written, [[GARBAGE, undefined]]);
 });
 
 test("a connection counts as refused only if every address has refused it, and its end names the first cause", () => {
@@ -172,3 +172,35 @@ test("messages of all sizes arrive intact, although their chunks and they are fr
     "consumed chunks are freed",
   );
 });
+
+for (const [mask, isZero] of [
+  ["zeros", true],
+  ["random bytes", false],
+])
+  test(`short and long messages arrive whole and in order in both directions, with a mask of ${mask}`, async (t) => {
+    const messages = [0, 1, 125, 126, 70_000, 255, 256, 4_000, 4_001, 2].map((length) =>
+      Buffer.from(Array.from({ length }, (_, index) => index + length)),
+    );
+    const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
+    t.after(() => server.close());
+    await once(server, "listening");
+    const [echoed, masks] = [[], []];
+    server.on("connection", (inner, { socket: connection }) => {
+      connection.prependOnceListener("data", (chunk) => masks.push(chunk.readUInt32BE(2)));
+      const events = { ...eventsInto([]), message: (bytes) => accepted.send(Buffer.from(bytes)) };
+      const accepted = wrapNodeSocket(inner, events, connection);
+    });
+    // Only an address that is not known to be loopback gets a random mask.
+    const lookup = (_name, _options, found) => found(null, [{ address: "127.0.0.1", family: 4 }]);
+    const open = nodeSocket({ ...OPTIONS, frameBytesMax: 100_000, skipsMasking: isZero, lookup });
+    await new Promise((closed) => {
+      const dialled = open(`ws://node.invalid:${server.address().port}`, {
+        ...eventsInto([]),
+        opened: () => messages.forEach((message) => (dialled.send(Buffer.from(message)), dialled.ping())),
+        message: (bytes) => echoed.push(Buffer.from(bytes)) === messages.length && dialled.close(1000, ""),
+        closed,
+      });
+    });
+    assert.deepEqual(echoed, messages);
+    assert.equal(masks[0] === 0, isZero);
+  });

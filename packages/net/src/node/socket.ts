@@ -1,6 +1,6 @@
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";
-import type { Readable } from "node:stream";
+import type { Duplex } from "node:stream";
 import type { PeerCertificate } from "node:tls";
 import { freeBytes, QuorateError } from "@quorate/base";
 import { WebSocket } from "ws";
@@ -8,6 +8,7 @@ import { SUB_PROTOCOL } from "../codec/tags.ts";
 import { requireNodeCertificate } from "./certified-peer.ts";
 import { isLoopback } from "./loopback.ts";
 import { ReadChunks } from "./read-chunks.ts";
+import { frameShortMessage, SHORT_MESSAGE_BYTES_MAX } from "./short-frame.ts";
 import { type CertificateOwner, type NodeTls, readOwner } from "./tls.ts";
 import { fitReason, type OpenSocket, type Socket, type SocketEvents } from "../socket.ts";
 
@@ -29,8 +30,8 @@ const DEFAULT_LOOKUP: LookupFunction | undefined = process.versions["bun"] === u
  */
 const IGNORES_CERTIFICATES = process.versions["bun"] !== undefined && !("setSocket" in WebSocket.prototype);
 
-/** The `ws` of Bun has another parser, and nothing says how long that uses a chunk. */
-const FREES_CHUNKS = process.versions["bun"] === undefined;
+/** The `ws` of Bun is another program. Nothing says how long it uses a chunk, or that it writes each frame at once. */
+const SHARES_CONNECTION = process.versions["bun"] === undefined;
 
 /** Options of {@link nodeSocket}. */
 export interface NodeSocketOptions {
@@ -78,6 +79,7 @@ export function nodeSocket(options: NodeSocketOptions): OpenSocket {
       return owner !== null && owner.node > 0 ? undefined : new Error("its certificate names no node of a cluster");
     };
     const open = (socketEvents: SocketEvents): Socket => {
+      const hasZeroMask = options.skipsMasking || isHiddenFromProxies(url);
       const socket = new WebSocket(url, [SUB_PROTOCOL], {
         perMessageDeflate: false,
         maxPayload: options.frameBytesMax,
@@ -86,14 +88,12 @@ export function nodeSocket(options: NodeSocketOptions): OpenSocket {
         allowSynchronousEvents: true,
         ...CLOSE_LIMIT,
         ...(lookup === undefined ? {} : { lookup }),
-        ...(options.skipsMasking || isHiddenFromProxies(url)
-          ? { generateMask: (mask: Buffer) => void mask.fill(0) }
-          : {}),
+        ...(hasZeroMask ? { generateMask: (mask: Buffer) => void mask.fill(0) } : {}),
         ...tls?.(),
         // The types of `ws` expect a boolean here, but Node.js expects an error or undefined.
         ...(certificateProves === "node" ? { checkServerIdentity: checkServerIdentity as never } : {}),
       });
-      return wrapNodeSocket(socket, socketEvents);
+      return wrapNodeSocket(socket, socketEvents, undefined, hasZeroMask);
     };
     return certificateProves === "node" ? requireNodeCertificate(open, () => owner)(events) : open(events);
   };
@@ -123,14 +123,22 @@ function isRefused(error: SystemError | null): boolean {
 
 /**
  * Wraps a socket of the `ws` package, dialled or accepted, as a {@link Socket}. It needs the options
- * `allowSynchronousEvents: true` and `perMessageDeflate: false`, with which it parses each chunk at once.
+ * `allowSynchronousEvents: true` and `perMessageDeflate: false`, with which it parses each chunk and writes each frame at once.
  *
  * @param accepted - the connection under an accepted socket. Without it, that socket never reports `receiving`.
+ * @param hasZeroMask - whether a dialled socket masks its frames with zeros.
  */
-export function wrapNodeSocket(socket: WebSocket, events: SocketEvents, accepted?: Readable): Socket {
+export function wrapNodeSocket(
+  socket: WebSocket,
+  events: SocketEvents,
+  accepted?: Duplex,
+  hasZeroMask: boolean = false,
+): Socket {
+  const wrapped = new NodeSocket(socket, events, hasZeroMask);
+  if (SHARES_CONNECTION) wrapped.connection = accepted ?? null;
   let failure: SystemError | null = null;
   let hasChunkEndedFrame = false;
-  const chunks = FREES_CHUNKS ? new ReadChunks() : null;
+  const chunks = SHARES_CONNECTION ? new ReadChunks() : null;
   const noteFrame = (): void => {
     hasChunkEndedFrame = true;
     events.alive();
@@ -141,14 +149,19 @@ export function wrapNodeSocket(socket: WebSocket, events: SocketEvents, accepted
   };
   // `ws` has added its listener first, so it has parsed the chunk by now.
   const noteChunk = (chunk: Uint8Array): void => {
-    if (socket.readyState === WebSocket.OPEN) chunks?.add(chunk);
-    if (!hasChunkEndedFrame && socket.readyState === WebSocket.OPEN) events.receiving?.();
+    if (socket.readyState === WebSocket.OPEN) {
+      chunks?.add(chunk);
+      if (!hasChunkEndedFrame) events.receiving?.();
+    }
     hasChunkEndedFrame = false;
   };
   accepted?.on("data", noteChunk);
   // Bun's response lacks the connection if Bun has not opened it through `node:net`.
-  socket.on("upgrade", ({ socket: dialled }: { readonly socket?: Readable | null }) =>
-    socket.once("open", () => dialled?.on("data", noteChunk)),
+  socket.on("upgrade", ({ socket: dialled }: { readonly socket?: Duplex | null }) =>
+    socket.once("open", () => {
+      dialled?.on("data", noteChunk);
+      if (SHARES_CONNECTION && hasZeroMask) wrapped.connection = dialled ?? null;
+    }),
   );
   socket.binaryType = "nodebuffer";
   socket.on("open", () => events.opened());
@@ -174,16 +187,20 @@ export function wrapNodeSocket(socket: WebSocket, events: SocketEvents, accepted
       refused: isRefused(failure),
     });
   });
-  return new NodeSocket(socket, events);
+  return wrapped;
 }
 
 /** A class, because V8 stores an object literal that has a getter as a hash table. */
 class NodeSocket implements Socket {
+  /** Takes short frames directly; null if `ws` must write all. */
+  connection: Duplex | null = null;
+  readonly #hasZeroMask: boolean;
   readonly #socket: WebSocket;
   readonly #events: SocketEvents;
   #unsentMessages = 0;
 
-  constructor(socket: WebSocket, events: SocketEvents) {
+  constructor(socket: WebSocket, events: SocketEvents, hasZeroMask: boolean) {
+    this.#hasZeroMask = hasZeroMask;
     this.#socket = socket;
     this.#events = events;
   }
@@ -195,14 +212,19 @@ class NodeSocket implements Socket {
   send(message: Uint8Array, onReleased?: () => void): void {
     if (this.#socket.readyState !== WebSocket.OPEN) return;
     // With a callback, Node's streams schedule a tick after each write.
-    if (this.#events.ignoresDrained === true && onReleased === undefined) return this.#socket.send(message);
+    if (this.#events.ignoresDrained === true && onReleased === undefined) return this.#write(message);
     this.#unsentMessages += 1;
-    if (onReleased === undefined) return this.#socket.send(message, this.#handleSent);
-    this.#socket.send(message, (error) => {
+    if (onReleased === undefined) return this.#write(message, this.#handleSent);
+    this.#write(message, (error) => {
       // Only a completed write proves that the system reads the bytes no more.
       if (!error) onReleased();
       this.#handleSent();
     });
+  }
+
+  #write(message: Uint8Array, written?: (error?: Error | null) => void): void {
+    if (this.connection === null || message.length > SHORT_MESSAGE_BYTES_MAX) this.#socket.send(message, written);
+    else this.connection.write(frameShortMessage(message, this.#hasZeroMask), written);
   }
 
   ping(): void {
