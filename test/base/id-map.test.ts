@@ -55,18 +55,8 @@ test("a map that was large finds its last entries after the others were deleted"
   assert.deepEqual([map.size, map.has(9_999), map.entries()], [0, false, []]);
 });
 
-test("changes of a copy do not affect the original", () => {
-  const map = new IdMap<number>();
-  map.set(1, 10);
-  const copy = map.copy();
-  copy.set(2, 20);
-  copy.delete(1);
-  assert.deepEqual([map.entries(), copy.entries()], [[[1, 10]], [[2, 20]]]);
-});
-
-test("a value that is set again counts once, and a copy of a grown map finds all entries", () => {
+test("a value that is set again counts once", () => {
   const map = new IdMap<number>();
   for (let id = 0; id < 40; id++) map.set(id % 20, id);
-  const copy = map.copy();
-  assert.deepEqual([copy.size, map.entries().map(([id]) => copy.get(id))], [20, map.values()]);
+  assert.deepEqual([map.size, map.get(0)], [20, 20]);
 });

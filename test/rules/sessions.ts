@@ -320,8 +320,8 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/machine/src/session/local-lease.ts",
-        anchor: "return this.#spanMs - (this.#clock.read().elapsedMsMax - this.sent.elapsedMsMax);",
-        replacement: "return this.#spanMs - (this.#clock.read().nowMs - this.sent.nowMs);",
+        anchor: "return this.#spanMs - (now.elapsedMsMax - this.sent.elapsedMsMax);",
+        replacement: "return this.#spanMs - (now.nowMs - this.sent.nowMs);",
       },
     ],
     test: CLIENT,
@@ -332,7 +332,7 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/lock/src/client/held-lock.ts",
-        anchor: "return Math.min(this.#confirmer.lease.remainingMs(), this.#localLease.remainingMs());",
+        anchor: "return Math.min(this.#confirmer.lease.remainingMs(now), this.#localLease.remainingMs(now));",
         replacement: "return this.#localLease.remainingMs();",
       },
     ],

@@ -21,7 +21,7 @@ const SPREAD = 0x9e3779b1;
  * places are in use. It replaces its table only when it grows or shrinks.
  */
 export class IdMap<V extends object | number> {
-  #size = 0;
+  size = 0;
   #ids: number[] = [];
   /** The value at each place; undefined if the place is free. */
   #values: (V | undefined)[] = [];
@@ -30,10 +30,6 @@ export class IdMap<V extends object | number> {
 
   constructor() {
     this.#allocate(PLACES_MIN);
-  }
-
-  get size(): number {
-    return this.#size;
   }
 
   get(id: number): V | undefined {
@@ -50,8 +46,8 @@ export class IdMap<V extends object | number> {
     this.#ids[place] = id;
     this.#values[place] = value;
     if (!isNew) return;
-    this.#size += 1;
-    if (this.#size * 2 > this.#values.length) this.#resize(this.#values.length * 2);
+    this.size += 1;
+    if (this.size * 2 > this.#values.length) this.#resize(this.#values.length * 2);
   }
 
   /** Deletes the entry for `id`. Returns its value; undefined if there was none. */
@@ -75,23 +71,14 @@ export class IdMap<V extends object | number> {
       free = place;
     }
     values[free] = undefined;
-    this.#size -= 1;
-    if (values.length > NEVER_SHRINK_PLACES_MAX && this.#size * 8 < values.length) this.#resize(values.length / 2);
+    this.size -= 1;
+    if (values.length > NEVER_SHRINK_PLACES_MAX && this.size * 8 < values.length) this.#resize(values.length / 2);
     return deleted;
   }
 
   clear(): void {
-    this.#size = 0;
+    this.size = 0;
     this.#allocate(PLACES_MIN);
-  }
-
-  copy(): IdMap<V> {
-    const copy = new IdMap<V>();
-    copy.#size = this.#size;
-    copy.#ids = this.#ids.slice();
-    copy.#values = this.#values.slice();
-    copy.#shift = this.#shift;
-    return copy;
   }
 
   /** Returns the entries in ascending order of ids. Later changes of the map do not affect them. */

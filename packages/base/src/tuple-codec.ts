@@ -18,18 +18,22 @@ import { type Gap, TupleParts } from "./tuple-parts.ts";
 
 /** Maximum nesting depth of arrays. */
 const DEPTH_MAX = 64;
+const TOO_SHORT = "it ends too early";
 const HEAD_BYTES_MAX = 9;
 /** Up to this many characters, a loop is faster than `TextEncoder`. */
 const LOOP_TEXT_MAX = 64;
 /** Major types: the upper three bits of the first byte of an item (RFC 8949, section 3.1). */
-const [INTEGER, NEGATIVE, BYTES, TEXT, ARRAY, SIMPLE] = [0, 1, 2, 3, 4, 7] as const;
-/**
- * The smallest arguments that take 1, 2, 4 and 8 bytes after the first byte of a CBOR item. The
- * argument of an item is its value or its length. An argument below 24 is part of the first byte.
- */
-const LEAST_ARGUMENTS = [24, 0x100, 0x10000, 0x100000000] as const;
+const INTEGER = 0;
+const NEGATIVE = 1;
+const BYTES = 2;
+const TEXT = 3;
+const ARRAY = 4;
+const SIMPLE = 7;
 /** The first byte of each of these values. */
-const [FALSE, TRUE, NULL, FLOAT_64] = [0xf4, 0xf5, 0xf6, 0xfb] as const;
+const FALSE = 0xf4;
+const TRUE = 0xf5;
+const NULL = 0xf6;
+const FLOAT_64 = 0xfb;
 /**
  * The bits with which every NaN is encoded. Processors create NaNs with different bits, but all
  * replicas must write equal bytes.
@@ -37,9 +41,13 @@ const [FALSE, TRUE, NULL, FLOAT_64] = [0xf4, 0xf5, 0xf6, 0xfb] as const;
 const NAN_BITS = 0x7ff8000000000000n;
 /** For one UTF-16 code unit. */
 const UTF8_BYTES_MAX = 3;
+/**
+ * The smallest arguments that take 1, 2, 4 and 8 bytes after the first byte of a CBOR item. The
+ * argument of an item is its value or its length. An argument below 24 is part of the first byte.
+ */
+const LEAST_ARGUMENTS = [24, 0x100, 0x10000, 0x100000000] as const;
 /** By length. An array that begins without nulls is one of integers for V8, which converts it at a high cost. */
-const BLANKS = Array.from({ length: 16 }, (_, length): unknown[] => Array.from({ length }, () => null));
-const TOO_SHORT = "it ends too early";
+const BLANKS = Array.from({ length: 16 }, (_, length): unknown[] => new Array<unknown>(length).fill(null));
 const utf8Encoder = new TextEncoder();
 const floatBytes = new Uint8Array(8);
 const floatView = new DataView(floatBytes.buffer);
@@ -213,7 +221,7 @@ function resizeScratch(length: number, keptBytes: number): void {
 /** Reads `count` items, from `readBytes` on. */
 function readItems(bytes: Uint8Array, count: number, depth: number, isPooled: boolean): unknown[] {
   // Long arrays grow: hostile input may claim a huge length, which must not cost memory.
-  const items = BLANKS[count < BLANKS.length ? count : 1]!.slice();
+  const items = (BLANKS[count] ?? [null]).slice();
   const { length } = bytes;
   for (let index = 0; index < count; index++) {
     if (readBytes >= length) throw malformed(TOO_SHORT);

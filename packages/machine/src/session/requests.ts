@@ -16,7 +16,7 @@ export class SessionRequests {
   releasedTo = 0;
   /** Size of the stored settlements in bytes, including `SETTLEMENT_OVERHEAD_BYTES` for each. */
   bytesKept = 0;
-  #settlements = new IdMap<Settlement>();
+  readonly #settlements = new IdMap<Settlement>();
   /** The highest number with a stored `OVERLOADED`; 0 if there is none. A restore rebuilds it from the settlements. */
   #lastOverloaded = 0;
 
@@ -73,7 +73,7 @@ export class SessionRequests {
     copy.releasedTo = this.releasedTo;
     copy.bytesKept = this.bytesKept;
     copy.#lastOverloaded = this.#lastOverloaded;
-    copy.#settlements = this.#settlements.copy();
+    for (const [number, settlement] of this.#settlements.entries()) copy.#settlements.set(number, settlement);
     return copy;
   }
 
