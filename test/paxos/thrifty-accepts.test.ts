@@ -47,7 +47,7 @@ class LoneCaller extends Lab {
 }
 
 describe("a thrifty leader (rule 67)", () => {
-  it("sends a run of batches only to the quickest quorum, and to the others together after 10 ms", () => {
+  it("sends a run of batches only to the quickest quorum, and to the others together after a pause of 10 ms", () => {
     const lab = new LoneCaller(majorityOf(1, 2, 3, 4, 5));
     assert.deepEqual(lab.warmUp(), [2, 3]);
     assert.equal(lab.first.chosenTo, lab.lastSlotOf(lab.first));
@@ -57,6 +57,14 @@ describe("a thrifty leader (rule 67)", () => {
     lab.settle();
     assert.ok(lab.haveAllEntries);
     assert.deepEqual(lab.call(), [2, 3, 4, 5]);
+  });
+
+  it("spares them for 30 ms while the batches follow each other without a pause", () => {
+    const lab = new LoneCaller();
+    lab.warmUp();
+    const receivers = Array.from({ length: 4 }, () => (lab.run(8), lab.call()));
+    assert.deepEqual(receivers, [[2], [2], [2], [2, 3]]);
+    assert.ok(lab.haveAllEntries);
   });
 
   it("spares nobody in a short burst, or between rare batches", () => {

@@ -11,6 +11,16 @@ export const THRIFT: readonly Removal[] = [
     "this.withheldCount === 0 ? Infinity : this.endMs",
     "Infinity",
   ]),
+  removal(67, "a call waits for the whole time of sparing", THRIFTY, [
+    "paxos/src/leader/thrifty-accepts.ts",
+    "this.sentMs + PAUSE_MS",
+    "Infinity",
+  ]),
+  removal(67, "a steady caller keeps members spared", THRIFTY, [
+    "paxos/src/leader/thrifty-accepts.ts",
+    "this.broadcastMs + SPARING_MS",
+    "Infinity",
+  ]),
   removal(67, "a leader forgets the entries that it has withheld", THRIFTY, [
     "paxos/src/leader/accept-phase.ts",
     "withheldCount === 0 ? Infinity :",
@@ -20,6 +30,16 @@ export const THRIFT: readonly Removal[] = [
     "paxos/src/leader/thrifty-accepts.ts",
     "const DEMAND_MS = 1_000;",
     "const DEMAND_MS = 0;",
+  ]),
+  removal(67, "the last vote waits for other input if it is the leader's", "test/log/host/short-turns.test.ts", [
+    "paxos/src/leader/leadership.ts",
+    "!quorum.isAcceptQuorum(withOwnVote)",
+    "withOwnVote > 0",
+  ]),
+  removal(67, "the wait for votes counts as the time of the leader's write", "test/log/host/short-turns.test.ts", [
+    "log/src/replica/group-replica.ts",
+    "putOffAtMs === null ? null :",
+    "putOffAtMs !== 0 ? null :",
   ]),
   removal(68, "a follower applies a large batch before it votes", LARGE, [
     "log/src/replica/engine-rounds.ts",

@@ -171,10 +171,10 @@ class PaxosEngine implements Engine, EngineActions {
     if (!this.isPaused) this.follower.followEagerly(isEager);
   }
 
-  persisted(seq: number, unit: number): void {
+  persisted(seq: number, unit: number, endedMs: number = this.core.nowMs): void {
     const { core } = this;
     must(seq <= core.durability.seq, "only records that were handed out can be durable");
-    if (core.durability.persisted(seq, unit, core.nowMs)) {
+    if (core.durability.persisted(seq, unit, endedMs)) {
       this.follower.isAcceptedDue = true;
       this.leadership?.countVotes();
     }
@@ -353,6 +353,10 @@ class PaxosEngine implements Engine, EngineActions {
 
   get voterLag(): number {
     return this.leadership?.leads ? measureVoterLag(this.core) : 0;
+  }
+
+  get awaitsOtherVotes(): boolean {
+    return this.leadership?.lacksOtherVotes === true && !this.core.durability.withholdsMessages;
   }
 
   get waitsForDisk(): boolean {

@@ -113,8 +113,11 @@ export interface Engine {
   /**
    * Reports that the records of all outputs up to number `seq` (`Output.seq`) are durable, in write
    * unit `unit` or an earlier one. A write unit is one synced write of the host's log.
+   *
+   * @param endedMs - when the write ended, if the host has put off this call (`awaitsOtherVotes`). The call must then precede
+   * the next `tick`, which would take the delay for a slow disk.
    */
-  persisted(seq: number, unit: number): void;
+  persisted(seq: number, unit: number, endedMs?: number): void;
   /** Reports that the host has applied every slot up to `slot`. */
   applied(slot: number): void;
   /**
@@ -197,6 +200,11 @@ export interface Engine {
    * follow this leader now, for example because its node is dead or its disk hangs. 0 if this node does not lead.
    */
   readonly voterLag: number;
+  /**
+   * Whether this node leads, and its durable records can change nothing before a peer answers. The host may then put off
+   * `persisted` until its next input or `tick`.
+   */
+  readonly awaitsOtherVotes?: boolean;
   /** Whether some records are not durable yet, for status output. */
   readonly waitsForDisk?: boolean;
   /** This node's disk has the entries of all chosen slots up to this one, for status output. */

@@ -8,13 +8,13 @@ test("a write starts at the end of the host's turn, and otherwise at the end of 
   const turnEnd = new TurnEnd({ endOfTurn: (run) => void later.push(run) });
   const schedule = (name: string): void => turnEnd.schedule(() => started.push(name));
   schedule("before");
-  turnEnd.begin();
+  turnEnd.isInTurn = true;
   schedule("within");
   schedule("second");
   assert.deepEqual(started, []);
   turnEnd.end();
   schedule("after");
-  turnEnd.begin();
+  turnEnd.isInTurn = true;
   turnEnd.end();
   assert.deepEqual(started, ["within"]);
   for (const run of later) run();

@@ -167,7 +167,7 @@ export class MemoryHost implements Host {
   readonly #turn = (): void => {
     this.#isTurnScheduled = false;
     this.#isRefusing = false;
-    this.#callbacks.beginTurn();
+    this.#callbacks.isInTurn = true;
     const groups = [...this.#wokenGroups];
     this.#wokenGroups.clear();
     for (const group of groups) this.replicas.get(group)!.turn();

@@ -181,10 +181,10 @@ export class Requests implements RequestOwner, RunOwner {
 
   /** Whether any request waits to be sent. */
   get isWaiting(): boolean {
-    return this.#waitingCount > 0;
+    return this.#waitingCount() > 0;
   }
 
-  get #waitingCount(): number {
+  #waitingCount(): number {
     return this.#pending.size + this.#callQueue.size + this.#queuedReads;
   }
 
@@ -397,7 +397,7 @@ export class Requests implements RequestOwner, RunOwner {
       const why = "was not sent: its signal had fired before";
       return onEnd(requestError(request, "ABORTED", why, { outcome: "not-applied" }), null);
     }
-    if (this.#waitingCount >= (mayOvertake ? 2 : 1) * limits.waitingMax && request.work !== "ends") {
+    if (this.#waitingCount() >= (mayOvertake ? 2 : 1) * limits.waitingMax && request.work !== "ends") {
       const why = `was not sent: ${limits.waitingMax} others wait in this client`;
       return onEnd(requestError(request, "OVERLOADED", why, { outcome: "not-applied" }), null);
     }
@@ -488,7 +488,7 @@ export class Requests implements RequestOwner, RunOwner {
     const { timeoutMs = limits.timeoutMs, signal, [ORIGIN]: origin } = options;
     const { session, link, queue, ticket } = run;
     const { machine, bytes } = content;
-    if (signal?.aborted === true || this.#waitingCount >= limits.waitingMax || !run.mayTake(content)) return false;
+    if (signal?.aborted === true || this.#waitingCount() >= limits.waitingMax || !run.mayTake(content)) return false;
     if (session !== null && (!this.#hasCapacity(session) || isUrgent(machine, bytes))) return false;
     if (options[IS_PATIENT] === true && this.#sentCalls < PATIENT_CALLS_MAX) return false;
     if (!queue.mayShare(ticket, timeoutMs, origin) || (run.openCount === 0 && !this.#beginRun(run))) return false;

@@ -55,7 +55,7 @@ export class Groups {
   dueMs: number = Infinity;
   readonly #context: GroupsContext;
   readonly #requestedGroups = new Set<number>();
-  readonly #replicas = new Map<number, GroupReplica>();
+  readonly replicas: Map<number, GroupReplica> = new Map<number, GroupReplica>();
   /** By group: the slot of the last snapshot that was unreadable. */
   readonly #damagedSlots = new Map<number, number>();
   /** Why groups could not be opened. */
@@ -69,7 +69,7 @@ export class Groups {
   readonly #auditBudget = new AuditBudget();
   #lastReadToken = 0;
   readonly #nextReadToken = (): number => (this.#lastReadToken += 1);
-  readonly #mainMembers = (): Members | null => this.#replicas.get(MAIN_GROUP)?.members ?? null;
+  readonly #mainMembers = (): Members | null => this.replicas.get(MAIN_GROUP)?.members ?? null;
 
   constructor(context: GroupsContext) {
     this.#context = context;
@@ -78,14 +78,10 @@ export class Groups {
     this.#leaving = new LeavingGroups({ ...context, isEnded: () => context.stopError() !== null });
   }
 
-  get replicas(): ReadonlyMap<number, GroupReplica> {
-    return this.#replicas;
-  }
-
   /** The groups that could not be opened, and those whose replica has stopped. */
   get failures(): readonly FailedGroup[] {
     const failed = [...this.#failures].map(([group, error]) => ({ group, error }));
-    for (const [group, { failure }] of this.#replicas)
+    for (const [group, { failure }] of this.replicas)
       if (failure !== null && failure.code !== "CLOSED") failed.push({ group, error: failure });
     return failed;
   }
@@ -116,13 +112,13 @@ export class Groups {
    * `closeMsMax`.
    */
   saveFinalCheckpoints(done: () => void): void {
-    let remaining = this.#replicas.size + 1;
+    let remaining = this.replicas.size + 1;
     const onEnded = (): void => {
       remaining -= 1;
       if (remaining === 0) done();
     };
     this.#leaving.close(onEnded);
-    for (const replica of this.#replicas.values())
+    for (const replica of this.replicas.values())
       replica.saveFinalCheckpoint(this.#context.options.limits.closeMsMax, onEnded);
   }
 
@@ -132,7 +128,7 @@ export class Groups {
    */
   leaveRemoved(): void {
     for (const [group, options] of this.#removed) {
-      const replica = this.#replicas.get(group);
+      const replica = this.replicas.get(group);
       if (replica?.failure === null && !replica.mayLeave) continue;
       // A failover counts on the replicas that it was told of.
       if (!this.#context.timeline().isOpen) continue;
@@ -146,7 +142,7 @@ export class Groups {
 
   /** See `Host.supersede`. */
   supersede(group: number, emptyAt: number): boolean {
-    const replica = this.#replicas.get(group);
+    const replica = this.replicas.get(group);
     if (replica?.failure !== null) return false;
     replica.emptyAt = emptyAt;
     // It may have installed a snapshot of the new log, and voted there.
@@ -157,7 +153,7 @@ export class Groups {
 
   #leave(replica: GroupReplica, options: KeptOptions): void {
     const { group } = options;
-    this.#replicas.delete(group);
+    this.replicas.delete(group);
     this.#options.delete(group);
     replica.end(leftGroup(group));
     this.#leaving.leave(group, replica, (durable) => {
@@ -330,12 +326,12 @@ export class Groups {
       auditBudget: this.#auditBudget,
       mainMembers: this.#mainMembers,
     };
-    const otherMembers = (): readonly number[] => this.#replicas.get(group)?.otherMembers ?? [];
+    const otherMembers = (): readonly number[] => this.replicas.get(group)?.otherMembers ?? [];
     const context = createReplicaContext(this.#context, opening.options, identity, groupFields, otherMembers);
     const replica = new GroupReplica(context, engine, durable, start);
     log.groups.delete(group);
     replica.emptyAt = opening.options.emptyAt ?? 0;
-    this.#replicas.set(group, replica);
+    this.replicas.set(group, replica);
     trimAtStart(context, head, recovered?.base ?? 0);
     this.#options.set(group, kept);
     callbacks.add(opening.done, null, replica);
@@ -372,7 +368,7 @@ export class Groups {
 
   #stop({ group, onFailed }: KeptOptions, { stops, error }: Failure): void {
     if (stops === "node") return this.#context.fail(error);
-    const replica = this.#replicas.get(group);
+    const replica = this.replicas.get(group);
     if (replica !== undefined) replica.end(error);
     else {
       this.#requestedGroups.delete(group);

@@ -7,8 +7,8 @@
  *    - reads the clock, and visits the parts that are due, such as the forming of the cluster and the upkeep;
  *    - announces changes of this node to its peers, and opens the requested groups;
  *    - runs a turn of each replica that was woken or is due, and then the reads that wait for their turn;
- *    - sends the node's heartbeats, flushes the transport, sets the alarm, starts the write of the log, and finally runs
- *      the queued callbacks.
+ *    - sends the node's heartbeats, flushes the transport, starts the write of the log, runs the queued callbacks,
+ *      and sets the alarm.
  * 3. `failed` or `closed`: all replicas end, and waiting callers are refused. A normal close saves final checkpoints.
  *
  * Invariants:
@@ -353,26 +353,25 @@ class RunningHost implements Host {
    */
   readonly #turn = (): void => {
     this.#schedule.begin();
-    this.#callbacks.beginTurn();
-    if (this.#state === "running") {
-      const parts = this.#parts!;
-      const nowMs = this.#sleepGuard.nowMs();
-      this.#turnEnd.begin();
-      try {
-        this.#work(parts, nowMs);
-      } finally {
-        // The process may survive an exception, and the host would then sleep for good.
-        this.#schedule.sleep(parts.deadlines, nowMs);
-        this.#turnEnd.end();
-      }
+    if (this.#state !== "running") return this.#callbacks.flush();
+    const parts = this.#parts!;
+    const nowMs = this.#sleepGuard.nowMs();
+    this.#callbacks.isInTurn = this.#turnEnd.isInTurn = true;
+    try {
+      this.#work(parts, nowMs);
+      this.#turnEnd.end();
+      this.#callbacks.flush();
+    } finally {
+      // The process may survive an exception, and the host would then sleep for good.
+      this.#turnEnd.end();
+      this.#schedule.sleep(parts.deadlines, nowMs);
     }
-    this.#callbacks.flush();
   };
 
   #work(parts: HostParts, nowMs: number): void {
-    const { nodeWatch } = parts;
+    const { nodeWatch, space } = parts;
     const stalledMs = this.#schedule.measureStall(nowMs);
-    if (nowMs >= parts.space.outdatedMs) parts.space.rebalance(nowMs);
+    if (nowMs >= space.outdatedMs || (this.#hasSpaceChanged && space.isLogStarved)) space.rebalance(nowMs);
     if (this.#hasSpaceChanged) this.#checkSpace(parts);
     if (nowMs >= this.#nextMemoryCheckMs) this.#checkMemory(nowMs);
     for (const part of parts.dueParts) if (nowMs >= part.dueMs && this.#state === "running") part.turn(nowMs);
@@ -393,7 +392,8 @@ class RunningHost implements Host {
   /** Asks what production never asks, so that a simulation shows a lost wake-up as a failure, and not as a delay. */
   #assertNothingSkipped({ groups, space, waves }: HostParts, nowMs: number): void {
     const isAnnounced = space.isAnnouncedIn(this.#directory.ownAnnouncement);
-    must(isAnnounced || this.#hasSpaceChanged, "the log reports each change of its space");
+    const isKnown = isAnnounced && (!space.isLogStarved || nowMs >= space.outdatedMs);
+    must(isKnown || this.#hasSpaceChanged, "the log reports each change of its space");
     for (const [group, replica] of groups.replicas)
       if (waves.dueMs === Infinity && !this.#schedule.visitsSoon(group, nowMs))
         must(!replica.hasWork(nowMs), "a group that has work is woken or due");

@@ -6,7 +6,7 @@ import type { Clock } from "@quorate/base";
  */
 export class TurnEnd {
   readonly #clock: Pick<Clock, "endOfTurn">;
-  #isInTurn = false;
+  isInTurn = false;
   #waiting: (() => void) | null = null;
 
   constructor(clock: Pick<Clock, "endOfTurn">) {
@@ -15,17 +15,13 @@ export class TurnEnd {
 
   /** Calls `run` at the end of the present turn of the host, or else at the end of that of the event loop. */
   readonly schedule = (run: () => void): void => {
-    if (this.#isInTurn && this.#waiting === null) this.#waiting = run;
+    if (this.isInTurn && this.#waiting === null) this.#waiting = run;
     else this.#clock.endOfTurn(run);
   };
 
-  begin(): void {
-    this.#isInTurn = true;
-  }
-
   end(): void {
     const run = this.#waiting;
-    this.#isInTurn = false;
+    this.isInTurn = false;
     this.#waiting = null;
     run?.();
   }

@@ -103,11 +103,11 @@ export class EngineRounds {
     if (this.#mustRunAgain || this.hasPostponed) return nowMs;
     const { batcher } = this.#parts;
     if (batcher.openBallot === 0 && batcher.waitingCount === 0) return Infinity;
-    return this.#mayPropose ? batcher.nextDueMs(nowMs, this.#clockStepDueMs()) : Infinity;
+    return this.#mayPropose() ? batcher.nextDueMs(nowMs, this.#clockStepDueMs()) : Infinity;
   }
 
   /** A leader that cannot apply its entries proposes no more. */
-  get #mayPropose(): boolean {
+  #mayPropose(): boolean {
     const { health, queue, view, audits, applier, upgrades } = this.#parts;
     // The only voter answers no command before it has compared its replay with the seals (stop rule 10).
     if (view.isOnlyVoter && audits.hasUncheckedSeal && applier.composite.stops?.isInForce === true) return false;
@@ -124,7 +124,7 @@ export class EngineRounds {
       engine.hasOutput ||
       queue.canApply(nowMs) ||
       reads.hasUnrequestedReads ||
-      (this.#mayPropose && batcher.isDue(nowMs, this.#clockStepDueMs()))
+      (this.#mayPropose() && batcher.isDue(nowMs, this.#clockStepDueMs()))
     );
   }
 
@@ -150,7 +150,7 @@ export class EngineRounds {
     const { context, engine, view, batcher, logClock, reads, dispatcher, entrySupplier, queue } = this.#parts;
     batcher.entryBytesMax = context.directory.entryBytesLowest;
     batcher.mustWaitForDisk = context.hasWriteBacklog();
-    if (this.#mayPropose) batcher.propose(this.#propose, nowMs, this.#clockStepDueMs(), dispatcher.isWriting);
+    if (this.#mayPropose()) batcher.propose(this.#propose, nowMs, this.#clockStepDueMs(), dispatcher.isWriting);
     reads.requestReadIndexes(engine, nowMs);
     const output = engine.output();
     context.observer?.output(output, nowMs);
@@ -212,8 +212,10 @@ export class EngineRounds {
 
   #applyAll(nowMs: number): boolean {
     const { context, engine, applier, batcher, queue, audits } = this.#parts;
+    queue.isReplayPaused = false;
+    if (queue.next === undefined) return false;
     const auditMsBefore = audits.spentMs;
-    const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
+    const beganMs = context.clock.nowMs();
     const untilMs = (queue.isReplaying ? nowMs : beganMs) + APPLY_MS_PER_ROUND;
     this.isApplying = true;
     try {

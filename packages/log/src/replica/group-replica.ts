@@ -521,6 +521,9 @@ export class GroupReplica implements Replica {
     const { chosenTo } = view;
     const { appliedTo } = applier;
     const { openBallot } = batcher;
+    const { putOffAtMs } = dispatcher;
+    const earlier = putOffAtMs === null ? null : dispatcher.takePersisted();
+    if (earlier !== null) this.#engine.persisted(earlier.seq, earlier.unit, putOffAtMs!);
     const areTimersDue = nowMs >= this.#engineDueMs || !this.#engine.advance(nowMs);
     audits.beginTurn(nowMs);
     if (areTimersDue) {
@@ -530,7 +533,7 @@ export class GroupReplica implements Replica {
     if (persisted !== null) this.#engine.persisted(persisted.seq, persisted.unit);
     inbox.deliver(this.#engine);
     if (areTimersDue || nowMs >= this.#upkeepDueMs) this.#followResources(nowMs);
-    rounds.run(nowMs, isForSlot && reads.count === 0 && !this.#isAwaited);
+    rounds.run(nowMs, isForSlot && reads.count === 0 && !this.#isAwaited());
     const isSameLeadership = view.leader === this.#lastLeader && batcher.openBallot === openBallot;
     const hasAdvanced = view.chosenTo !== chosenTo || applier.appliedTo !== appliedTo;
     if (!queue.isReplayPaused && (nowMs >= this.#upkeepDueMs || hasAdvanced || !isSameLeadership)) {
@@ -546,12 +549,12 @@ export class GroupReplica implements Replica {
     fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
     memoryPause.turn(nowMs);
     admission.followSpace(requests);
-    this.#engine.followEagerly?.(this.#isAwaited);
+    this.#engine.followEagerly?.(this.#isAwaited());
     rounds.forgetStateDue();
   }
 
   /** Whether callers wait for the next entries. A follower then asks to hear of each chosen one at once (rule 21). */
-  get #isAwaited(): boolean {
+  #isAwaited(): boolean {
     const { watches, reads } = this.#parts;
     return watches.isAwaited || reads.awaitsRevision || this.applied.hasListeners;
   }

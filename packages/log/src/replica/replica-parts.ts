@@ -130,7 +130,9 @@ export function createReplicaParts(
   const inbox = new Inbox(context, intake, counters);
   const admission = new Admission(context, view, batcher, fullDisk, applier);
   const send = createSend(context, intake, () => parts);
-  const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wakeForSlot);
+  const putOff = (): number | null =>
+    engine.awaitsOtherVotes === true && batcher.waitingCount === 0 ? context.clock.nowMs() : null;
+  const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wakeForSlot, putOff);
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
   const requestParts = { inbox, batcher, reviews, requests, reads, watches };

@@ -94,8 +94,9 @@ export class GroupCommit {
   #nextUnit: UnitBuffer;
   /** The buffer of the unit that is being written. It is reused for the unit after the next. */
   #bufferBeingWritten: UnitBuffer;
-  #current: Segment;
-  #position: number;
+  current: Segment;
+  /** Offset of the next unit in {@link current}, in content bytes (without sector stamps). */
+  position: number;
   #lastUnit: number;
   #waiting: WaitingRecord[] = [];
   /**
@@ -108,8 +109,8 @@ export class GroupCommit {
   /** Records that wait for disk space, in order. */
   #waitingForSpace: WaitingRecord[] = [];
   #isWriting = false;
-  /** Whether the last write must be repeated, because the disk was full. */
-  #waitsForSpace = false;
+  /** Whether a write waits for disk space. */
+  waitsForSpace = false;
   #isScheduled = false;
   #isClosed = false;
   #segmentToLeave = 0;
@@ -129,8 +130,8 @@ export class GroupCommit {
     this.#takesWholeBlocks = takesWholeBlocks(options.limits);
     this.#nextUnit = new UnitBuffer(options.buffer, this.#takesWholeBlocks);
     this.#bufferBeingWritten = new UnitBuffer(options.buffer, this.#takesWholeBlocks);
-    this.#current = options.current;
-    this.#position = options.position;
+    this.current = options.current;
+    this.position = options.position;
     this.#lastUnit = options.unit;
     this.#begin(options.position);
   }
@@ -140,23 +141,9 @@ export class GroupCommit {
     return this.#lastUnit;
   }
 
-  /** Offset of the next unit in {@link current}, in content bytes (without sector stamps). */
-  get position(): number {
-    return this.#position;
-  }
-
-  /** Whether a write waits for disk space. */
-  get waitsForSpace(): boolean {
-    return this.#waitsForSpace;
-  }
-
   /** Whether entries wait for a further segment. They also do so after other records have gone on in the reserve segment. */
   get holdsEntriesBack(): boolean {
     return this.#waitingForSpace.length > 0;
-  }
-
-  get current(): Segment {
-    return this.#current;
   }
 
   /**
@@ -202,14 +189,14 @@ export class GroupCommit {
    * Records that wait for disk space are not written.
    */
   flush(flushed: () => void): void {
-    if (this.#waitsForSpace) return this.#options.clock.endOfTurn(flushed);
+    if (this.waitsForSpace) return this.#options.clock.endOfTurn(flushed);
     this.#onFlushed = flushed;
     this.#schedule();
   }
 
   /** Ends the current segment early, as soon as another one is ready besides the reserve. */
   leaveCurrent(): void {
-    this.#segmentToLeave = this.#current.number;
+    this.#segmentToLeave = this.current.number;
     this.#schedule();
   }
 
@@ -243,7 +230,7 @@ export class GroupCommit {
   /** Writes the next unit. If no record waits, writes or schedules a seal (`#seal`), if needed. */
   #writeNext(): void {
     if (this.#isWriting || this.#isClosed) return;
-    if (this.#current.number === this.#segmentToLeave && this.#options.supply.hasNext) return this.#leaveSegment();
+    if (this.current.number === this.#segmentToLeave && this.#options.supply.hasNext) return this.#leaveSegment();
     if (this.#waiting.length === 0) {
       if (this.#onOldestRecorded.length > 0) this.#seal(() => this.#writeNext());
       else if (this.#onFlushed !== null) this.#finishFlush();
@@ -268,14 +255,14 @@ export class GroupCommit {
   /** Begins a new unit behind the last one. */
   #begin(position: number): void {
     const bytesMax = Math.min(this.#bytesLeftAt(position), alignUp(this.#options.limits.unitBytesMax, CONTENT_BYTES));
-    this.#nextUnit.begin(this.#current.key, position, bytesMax, this.#current.contentBytes);
+    this.#nextUnit.begin(this.current.key, position, bytesMax, this.current.contentBytes);
     this.#offsets = [];
     this.#isNextUnitFull = false;
   }
 
   /** The last block is left for parity, except by the first unit of a segment, so that the largest entry fits. */
   #bytesLeftAt(position: number): number {
-    const { contentBytes } = this.#current;
+    const { contentBytes } = this.current;
     const mayFillSegment = !this.#takesWholeBlocks || position === FIRST_UNIT_OFFSET;
     return (mayFillSegment ? contentBytes : lastParityOffsetOf(contentBytes)) - position;
   }
@@ -326,25 +313,25 @@ export class GroupCommit {
 
   /** Moves on from a damaged segment, so that it can be removed. A seal first takes up the rest of it. */
   #leaveSegment(): void {
-    if (this.#bytesLeftAt(this.#position) <= 0) {
+    if (this.#bytesLeftAt(this.position) <= 0) {
       this.#continueIn(this.#options.supply.nextSegment(false)!);
       // The last seal may be in the bad block, so the new segment needs its own.
       this.#isLastUnitSeal = false;
       return this.#writeNext();
     }
-    const { contentBytes } = this.#current;
-    const seal = this.#nextUnit.seal(this.#lastUnit + 1, this.#options.oldestSegment(), contentBytes - this.#position);
+    const { contentBytes } = this.current;
+    const seal = this.#nextUnit.seal(this.#lastUnit + 1, this.#options.oldestSegment(), contentBytes - this.position);
     this.#writeThrough(seal, () => this.#writeNext(), contentBytes);
   }
 
   #continueIn(segment: Segment): void {
-    const previous = this.#current;
-    const previousEnd = this.#position;
+    const previous = this.current;
+    const previousEnd = this.position;
     must(segment.number > previous.number, "the log continues in a later segment");
     must(this.#isNextUnitFull || this.#bytesLeftAt(previousEnd) <= 0, "the log leaves a segment only when it is full");
-    this.#current = segment;
-    this.#position = FIRST_UNIT_OFFSET;
-    this.#begin(this.#position);
+    this.current = segment;
+    this.position = FIRST_UNIT_OFFSET;
+    this.#begin(this.position);
     this.#options.onRolled(segment, previous, previousEnd);
   }
 
@@ -355,12 +342,12 @@ export class GroupCommit {
 
   #writeUnit(records: readonly WaitingRecord[], offsets: readonly number[]): void {
     if (records.every(({ record }) => record === null)) {
-      this.#begin(this.#position);
+      this.#begin(this.position);
       for (const waitingRecord of records) waitingRecord.onDurable?.(this.#lastUnit);
       this.#schedule();
       return;
     }
-    const segment = this.#current;
+    const segment = this.current;
     this.#isLastUnitSeal = false;
     this.#addWitness(records);
     const bytes = this.#nextUnit.finish(this.#lastUnit + 1, this.#options.oldestSegment());
@@ -371,7 +358,7 @@ export class GroupCommit {
   #addWitness(records: readonly WaitingRecord[]): boolean {
     const { lastWrites, isShared } = this.#options;
     if (!isShared()) return false;
-    const sector = logSectorOf(this.#current.number, this.#position);
+    const sector = logSectorOf(this.current.number, this.position);
     const witness = lastWrites.takeWitness(sector, this.#nextUnit.payloadBytesLeft);
     if (witness === null) return false;
     // A witness changes no state, so its summary repeats that of the record before it (FORMAT.md).
@@ -404,25 +391,25 @@ export class GroupCommit {
   #writeThrough(bytes: Uint8Array, synced: () => void, endPosition: number = this.#nextUnit.end): void {
     must(!this.#isWriting, "a unit is written only when the one before it is durable");
     must(endPosition % CONTENT_BYTES === 0, "a unit takes whole sectors");
-    must(endPosition <= this.#current.contentBytes, "a unit lies in one segment");
+    must(endPosition <= this.current.contentBytes, "a unit lies in one segment");
     this.#isWriting = true;
     const onOldestRecorded = this.#onOldestRecorded;
     this.#onOldestRecorded = [];
-    const write = (): void => this.#current.file.writeThrough(fileOffset(this.#position), bytes, written);
+    const write = (): void => this.current.file.writeThrough(fileOffset(this.position), bytes, written);
     const written = (error: QuorateError | null): void => {
       if (this.#isClosed) return;
       const waitsForSpace = error?.code === "DISK_FULL";
-      const stepBytes = this.#current.contentBytes / 16;
-      const isInNextStep = Math.ceil(endPosition / stepBytes) > Math.ceil(this.#position / stepBytes);
-      if (isInNextStep || waitsForSpace !== this.#waitsForSpace) this.#options.onSpaceChanged?.();
-      this.#waitsForSpace = waitsForSpace;
-      if (this.#waitsForSpace) {
+      const stepBytes = this.current.contentBytes / 16;
+      const isInNextStep = Math.ceil(endPosition / stepBytes) > Math.ceil(this.position / stepBytes);
+      if (isInNextStep || waitsForSpace !== this.waitsForSpace) this.#options.onSpaceChanged?.();
+      this.waitsForSpace = waitsForSpace;
+      if (this.waitsForSpace) {
         const { clock, limits } = this.#options;
         return void clock.after(limits.fullRetryMs, () => (this.#isClosed ? undefined : write()));
       }
       if (error !== null) return this.#options.onFailed(error);
       this.#isWriting = false;
-      this.#position = endPosition;
+      this.position = endPosition;
       this.#lastUnit += 1;
       this.#syncedMs = this.#options.clock.nowMs();
       const afterWrite = this.#afterWrite;
@@ -457,7 +444,7 @@ export class GroupCommit {
    * only that takes the place of the seal.
    */
   #seal(sealed: () => void): void {
-    if (this.#bytesLeftAt(this.#position) <= 0) {
+    if (this.#bytesLeftAt(this.position) <= 0) {
       const next = this.#options.supply.nextSegment(this.#onOldestRecorded.length > 0);
       if (next === null) {
         if (this.#onOldestRecorded.length > 0) return this.#options.supply.demand();

@@ -94,6 +94,10 @@ export class Durability {
     return this.records.length === 0 && this.seq === this.persistedSeq;
   }
 
+  get withholdsMessages(): boolean {
+    return this.withheld.length > 0;
+  }
+
   /**
    * Sends a message once every record made so far is durable.
    *

@@ -312,6 +312,18 @@ export class Leadership {
     if (core.learner.chosenTo !== chosenToBefore) this.takePossibleSteps();
   }
 
+  /** Whether this leader is open, and its own vote would not choose the first undecided slot. */
+  get lacksOtherVotes(): boolean {
+    const { accepts } = this;
+    const { learner, config } = this.core;
+    if (accepts === null || !this.isOpen || learner.chosenTo === accepts.nextSlot - 1) return false;
+    const { quorum, chosenTo } = learner;
+    const withOwnVote = votersWithVote(chosenTo + 1, quorum, (node, incarnation) =>
+      node === config.self ? Infinity : accepts.watermarkOf(node, incarnation),
+    );
+    return !quorum.isAcceptQuorum(withOwnVote);
+  }
+
   // ── membership and handing over (rules 10 to 13) ──
 
   changeMembers(target: Members, options: MemberChangeOptions): Refusal | null {

@@ -4,7 +4,7 @@
  *
  * 1. A new batch goes to all members: a *broadcast*.
  * 2. If it follows a run of others closely, the voters that choose it are the *quick* ones. The other members are *spared*.
- * 3. For `SPARING_MS` after the broadcast, the next batches go only to the quick voters, one at a time.
+ * 3. For `SPARING_MS` after the broadcast, the next batches go only to the quick voters, one at a time and without a pause.
  * 4. Anything else ends the sparing: the spared members get the withheld entries, and the next batch is a broadcast.
  *
  * Invariants:
@@ -15,11 +15,13 @@
 import type { Core } from "../core.ts";
 import type { Entry } from "../entry.ts";
 
-/** If a quick voter or the leader's disk stalls, a call waits for the rest of this time. */
-const SPARING_MS = 10;
+/** Less than the default interval of heartbeats, for which the votes of the spared members stand in. */
+const SPARING_MS = 30;
+/** A pause of this length ends the sparing. So a call waits this long if a quick voter or the leader's disk stalls. */
+const PAUSE_MS = 10;
 /** A short burst would save no message, and cost a timer. So this many broadcasts in a row must have followed another closely. */
 const CLOSE_BROADCASTS_MIN = 3;
-const CLOSE_MS = 2 * SPARING_MS;
+const CLOSE_MS = 2 * PAUSE_MS;
 /** With more bytes than these, the turns that a member saves are a small part of its work. */
 const WITHHELD_BYTES_MAX = 32 * 1024;
 /** After a caller has waited on a follower, no member is spared for this long. */
@@ -34,6 +36,8 @@ export class ThriftyAccepts {
   withheldCount = 0;
   /** When the last broadcast was sent. */
   broadcastMs: number = -Infinity;
+  /** When the last batch was sent, to anybody. */
+  private sentMs = -Infinity;
   private broadcastSlot = 0;
   private closeBroadcasts = 0;
   private withheldBytes = 0;
@@ -50,7 +54,8 @@ export class ThriftyAccepts {
   }
 
   private get endMs(): number {
-    return this.core.nowMs < this.demandMs + DEMAND_MS ? -Infinity : this.broadcastMs + SPARING_MS;
+    if (this.core.nowMs < this.demandMs + DEMAND_MS) return -Infinity;
+    return Math.min(this.broadcastMs + SPARING_MS, this.sentMs + PAUSE_MS);
   }
 
   /** Notes that a watch or a read waits on a follower, which must then not lag. */
@@ -59,9 +64,9 @@ export class ThriftyAccepts {
   }
 
   recordBroadcast(slot: number): void {
-    this.closeBroadcasts = this.core.nowMs < this.broadcastMs + CLOSE_MS ? this.closeBroadcasts + 1 : 0;
+    this.closeBroadcasts = this.core.nowMs < this.sentMs + CLOSE_MS ? this.closeBroadcasts + 1 : 0;
     this.broadcastSlot = slot;
-    this.broadcastMs = this.core.nowMs;
+    this.broadcastMs = this.sentMs = this.core.nowMs;
   }
 
   /** @param votedBy - the voters whose votes have chosen `entry`, as a bit set. */
@@ -87,6 +92,7 @@ export class ThriftyAccepts {
     const withheldBytes = this.withheldBytes + bytes.length;
     if (this.withheldCount >= messageEntriesMax || withheldBytes > Math.min(WITHHELD_BYTES_MAX, messageBytesMax))
       return false;
+    this.sentMs = nowMs;
     this.withheldCount += 1;
     this.withheldBytes = withheldBytes;
     return true;

@@ -23,12 +23,15 @@ export class Learner {
   appliedTo: number;
   /** Chosen entries that the host has not received yet, in slot order. */
   readonly chosen: OutputQueue<Entry> = new OutputQueue();
+  /** The membership in force for all slots above chosenTo. */
+  membership!: MembershipEpoch;
+  /** The newest membership as the log has it. It differs from `membership` only while it is of an older timeline than `takeover`. */
+  chosenMembership!: MembershipEpoch;
+  /** The quorums of `membership`. */
+  quorum!: Quorum;
   private readonly votes: SlotWindow;
   private takeover: Takeover | null = null;
-  /** Replaces the newest membership while that is of an older timeline than `takeover`. */
-  private provisional: { readonly membership: MembershipEpoch; readonly quorum: Quorum } | null = null;
   private memberships: MembershipEpoch[];
-  private quorums: Quorum[];
 
   constructor(votes: SlotWindow, base: number, memberships: readonly MembershipEpoch[]) {
     must(memberships.length > 0, "some membership is in force at every slot");
@@ -36,41 +39,27 @@ export class Learner {
     this.chosenTo = base;
     this.appliedTo = base;
     this.memberships = [...memberships];
-    this.quorums = this.memberships.map(({ members }) => quorumOf(members));
-  }
-
-  /** The membership in force for all slots above chosenTo. */
-  get membership(): MembershipEpoch {
-    return this.provisional === null ? this.chosenMembership : this.provisional.membership;
-  }
-
-  /** The newest membership as the log has it. It differs from `membership` only during a takeover. */
-  get chosenMembership(): MembershipEpoch {
-    return this.memberships[this.memberships.length - 1]!;
+    this.updateMembership();
   }
 
   /** The takeover that this replica has not seen completed yet. */
   get pendingTakeover(): Takeover | null {
-    return this.provisional === null ? null : this.takeover;
+    return this.membership === this.chosenMembership ? null : this.takeover;
   }
 
   /** From now on, reads each membership of an older timeline as the voters of `takeover` (standby rule 9). */
   takeOver(takeover: Takeover): void {
     this.takeover = takeover;
-    this.updateProvisional();
+    this.updateMembership();
   }
 
-  private updateProvisional(): void {
-    const { takeover, chosenMembership } = this;
-    this.provisional = null;
-    if (takeover === null || (chosenMembership.members.timeline ?? 0) >= takeover.timeline) return;
-    const members = provisionalMembers(takeover, chosenMembership.members);
-    this.provisional = { membership: { ...chosenMembership, members }, quorum: quorumOf(members) };
-  }
-
-  /** The quorums of `membership`. */
-  get quorum(): Quorum {
-    return this.provisional === null ? this.quorums[this.quorums.length - 1]! : this.provisional.quorum;
+  private updateMembership(): void {
+    const { takeover } = this;
+    const chosen = this.memberships.at(-1)!;
+    const isReplaced = takeover !== null && (chosen.members.timeline ?? 0) < takeover.timeline;
+    this.chosenMembership = chosen;
+    this.membership = isReplaced ? { ...chosen, members: provisionalMembers(takeover, chosen.members) } : chosen;
+    this.quorum = quorumOf(this.membership.members);
   }
 
   /** All memberships still known, ascending by slot. */
@@ -117,22 +106,17 @@ export class Learner {
     if (membership.slot <= slot && (slot > 0 || sameMembers(membership.members, members))) return;
     must(membership.slot <= this.chosenTo, "a membership comes into force only once it is chosen (rule 11)");
     this.memberships.push(membership);
-    this.quorums.push(quorumOf(membership.members));
-    this.updateProvisional();
+    this.updateMembership();
   }
 
   /** Forgets the memberships that apply only to slots up to `slot`. */
   forgetMembershipsBelow(slot: number): void {
     must(slot <= this.chosenTo, "a checkpoint covers only chosen slots");
-    const inForce = this.membership;
     let firstKeptIndex = 0;
     while (firstKeptIndex + 1 < this.memberships.length && this.memberships[firstKeptIndex + 1]!.slot <= slot)
       firstKeptIndex++;
-    if (firstKeptIndex > 0) {
-      this.memberships = this.memberships.slice(firstKeptIndex);
-      this.quorums = this.quorums.slice(firstKeptIndex);
-    }
-    must(this.membership === inForce, "the membership in force is never forgotten (rule 11)");
+    if (firstKeptIndex > 0) this.memberships = this.memberships.slice(firstKeptIndex);
+    must(this.memberships.at(-1) === this.chosenMembership, "the membership in force is never forgotten (rule 11)");
   }
 
   /** Advances to the state of an installed snapshot, which covers every slot up to `slot`. */

@@ -35,6 +35,6 @@ it("only the first callback outside of a turn asks for a turn", () => {
     queue.flush();
     return calls.take().length;
   };
-  queue.beginTurn();
+  queue.isInTurn = true;
   assert.deepEqual([addTwo(), addTwo()], [0, 1]);
 });

@@ -32,7 +32,7 @@ function output(seq: number, records: readonly DurableRecord[], message: Message
 it("the highest slot of the votes counts as durable only once they are, and records and messages are counted", () => {
   const writes: ((unit: number) => void)[] = [];
   const log = { append: (_records: unknown, done: (unit: number) => void) => writes.push(done) };
-  const dispatcher = new OutputDispatcher(log as never, new MembershipHistory([FORMED]), nothing, nothing);
+  const dispatcher = new OutputDispatcher(log as never, new MembershipHistory([FORMED]), nothing, nothing, () => null);
   const votes = [7, 6].map((slot) => ({ kind: "accepted", entry: entryOf(slot) }) as const);
   dispatcher.dispatch(output(1, votes, { kind: "fetch", slotFrom: 1 }));
   dispatcher.dispatch(output(2, [{ kind: "chosen", slot: 9 }]));

@@ -46,7 +46,8 @@ export class DiskSpace implements SnapshotSpace {
   #capacityBytes = Infinity;
   #isMeasuring = false;
   #measuredMs = -Infinity;
-  #outdatedMs = -Infinity;
+  /** From this time on, a turn must call `rebalance`. Nothing grows without a turn, so this wakes nobody. */
+  outdatedMs: number = -Infinity;
   /** Until when older files explain a failed write. */
   #explainedUntilMs = -Infinity;
   /** As of the last `rebalance`. */
@@ -68,10 +69,10 @@ export class DiskSpace implements SnapshotSpace {
     return this.#account;
   }
 
-  /** From this time on, a turn must call `rebalance`. Nothing grows without a turn, so this wakes nobody. */
-  get outdatedMs(): number {
+  /** While this holds, each turn must call `rebalance`. The log reports when it begins. */
+  get isLogStarved(): boolean {
     const { wal } = this.#context;
-    return wal.isExhausted || wal.hasFailedWrite ? -Infinity : this.#outdatedMs;
+    return wal.isExhausted || wal.hasFailedWrite;
   }
 
   /** Whether this node takes no growth, for now or until data is deleted. */
@@ -226,7 +227,8 @@ export class DiskSpace implements SnapshotSpace {
       this.#cause = "pinned-log";
     }
     this.#account = account;
-    this.#outdatedMs = nowMs + (account.shortage.level === "none" ? account.slackBytes / SPENT_BYTES_PER_MS_MAX : 0);
+    const hasSlack = account.shortage.level === "none" && !this.isLogStarved;
+    this.outdatedMs = nowMs + (hasSlack ? account.slackBytes / SPENT_BYTES_PER_MS_MAX : 0);
     wal.allowGrowth(account.spareSegments > 0);
     const hasNeedChanged = account.bytesToRegain > 0 !== before.bytesToRegain > 0;
     if (hasNeedChanged || !isSameShortage(account.shortage, before.shortage)) noteSpace();

@@ -15,8 +15,8 @@ const NO_CALLS: readonly number[] = [];
 
 /** Applies chosen entries to the state machines, each once, in slot order. */
 export class Applier {
-  #composite: Composite;
-  #appliedTo: number;
+  composite: Composite;
+  appliedTo: number;
   #orderState: OrderState;
   readonly history: CommandHistory | null;
   readonly #reply: (request: RequestId, settlement: Settlement) => void;
@@ -56,24 +56,16 @@ export class Applier {
     history: CommandHistory | null = null,
   ) {
     this.history = history;
-    this.#composite = composite;
-    this.#appliedTo = 0;
+    this.composite = composite;
+    this.appliedTo = 0;
     this.digest = composite.digest;
     this.#orderState = FIRST_ORDER_STATE;
     this.#reply = (request, settlement) => {
       this.commandsApplied += 1;
-      history?.add(settlement, this.#composite);
+      history?.add(settlement, this.composite);
       reply(request, settlement);
     };
     this.#onApplied = applied;
-  }
-
-  get composite(): Composite {
-    return this.#composite;
-  }
-
-  get appliedTo(): number {
-    return this.#appliedTo;
   }
 
   /** Memory for the entries applied since the last checkpoint started, in bytes. */
@@ -90,9 +82,9 @@ export class Applier {
    * includes.
    */
   replace(composite: Composite, slot: number, orderState: OrderState): void {
-    if (slot <= this.#appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.#appliedTo}`);
-    this.#composite = composite;
-    this.#appliedTo = slot;
+    if (slot <= this.appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.appliedTo}`);
+    this.composite = composite;
+    this.appliedTo = slot;
     this.history?.restart(composite.revision);
     this.digest = composite.digest;
     this.#orderState = orderState;
@@ -104,7 +96,7 @@ export class Applier {
 
   /** Replaces the state with an equal one, which lacks the changes of an entry that has failed. */
   rewind(composite: Composite): void {
-    this.#composite = composite;
+    this.composite = composite;
   }
 
   /**
@@ -116,27 +108,27 @@ export class Applier {
    * applied to it.
    */
   apply(entry: Entry, skipped: readonly number[] = NO_CALLS, resume: CallFailure["resume"] = null): void {
-    if (entry.slot <= this.#appliedTo) return;
-    if (entry.slot !== this.#appliedTo + 1) {
-      throw new Error(`slot ${entry.slot} cannot be applied after slot ${this.#appliedTo}`);
+    if (entry.slot <= this.appliedTo) return;
+    if (entry.slot !== this.appliedTo + 1) {
+      throw new Error(`slot ${entry.slot} cannot be applied after slot ${this.appliedTo}`);
     }
     const tookEffect = takesEffect(this.#orderState, entry);
     const commandsBefore = this.commandsApplied;
     if (entry.kind === "batch") {
       const { slot } = entry;
-      const { auditedChanges } = this.#composite;
-      if (resume === null) this.history?.beginEntry(slot, this.#composite.revision);
+      const { auditedChanges } = this.composite;
+      if (resume === null) this.history?.beginEntry(slot, this.composite.revision);
       if (resume !== null) resume(skipped);
       else if (tookEffect)
-        this.#composite.step(entry.bytes, this.#reply, { slot, skipped, isInherited: slot <= this.inheritedTo });
+        this.composite.step(entry.bytes, this.#reply, { slot, skipped, isInherited: slot <= this.inheritedTo });
       else this.voidBatches += 1;
-      if (resume !== null || this.#composite.auditedChanges !== auditedChanges) this.auditedSlot = slot;
+      if (resume !== null || this.composite.auditedChanges !== auditedChanges) this.auditedSlot = slot;
       this.history?.endEntry();
       if (tookEffect) this.lastBatch = { slot: entry.slot, origin: entry.origin };
     }
     this.#orderState = orderStateAfter(this.#orderState, entry);
-    this.#appliedTo = entry.slot;
-    this.digest = this.#composite.digest;
+    this.appliedTo = entry.slot;
+    this.digest = this.composite.digest;
     this.lastEntryCommands = this.commandsApplied - commandsBefore;
     this.entriesSinceCheckpoint += 1;
     this.bytesSinceCheckpoint += entry.bytes.length;

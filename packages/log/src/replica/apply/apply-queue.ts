@@ -61,6 +61,8 @@ export class ApplyQueue {
   readonly #parts: ApplyQueueParts;
   #entries: Entry[] = [];
   #firstIndex = 0;
+  /** The first waiting entry. */
+  next: Entry | undefined = undefined;
   /** Memory of the waiting entries, in bytes. */
   bytes = 0;
   /** Whether all members apply the next entry, and all later ones, as rule 28 demands. */
@@ -82,10 +84,6 @@ export class ApplyQueue {
   constructor(parts: ApplyQueueParts) {
     this.#parts = parts;
     this.isTracked = isTracked(parts.applier.composite);
-  }
-
-  get next(): Entry | undefined {
-    return this.#entries[this.#firstIndex];
   }
 
   get waitingCount(): number {
@@ -118,10 +116,10 @@ export class ApplyQueue {
 
   /** Whether it must take no more entries from its peers either. A group that does not wait for rows always may. */
   get isBehind(): boolean {
-    return this.mustPause || (this.#isReading && this.#parts.context.pressure().isApplyingBehind);
+    return this.mustPause || (this.#isReading() && this.#parts.context.pressure().isApplyingBehind);
   }
 
-  get #isReading(): boolean {
+  #isReading(): boolean {
     return Boolean(this.#parts.applier.composite.rows) && this.#parts.context.store.prefetcher.isWaiting;
   }
 
@@ -129,6 +127,7 @@ export class ApplyQueue {
     for (const entry of chosen) {
       if (entry.slot <= this.#parts.applier.appliedTo) continue;
       this.#entries.push(entry);
+      this.next ??= entry;
       this.bytes += ENTRY_OVERHEAD_BYTES + entry.bytes.length;
     }
   }
@@ -153,7 +152,7 @@ export class ApplyQueue {
     const entry = this.next;
     if (entry?.kind !== "batch") return null;
     if (this.#parts.agreement.findUndecided(entry) !== undefined) return "undecided";
-    if (this.#isReading) return "reading";
+    if (this.#isReading()) return "reading";
     const { failure } = health;
     if (failure === null) return this.#mayRun(entry) ? null : "unconfirmed";
     const skipped = this.#parts.agreement.skippedIn(entry.slot);
@@ -204,7 +203,7 @@ export class ApplyQueue {
         break;
       }
     }
-    if (this.#isReading) context.store.prefetcher.prefetchAhead(this.#entries, this.#firstIndex + 1);
+    if (this.#isReading()) context.store.prefetcher.prefetchAhead(this.#entries, this.#firstIndex + 1);
     return applier.appliedTo > appliedBefore;
   }
 
@@ -269,7 +268,7 @@ export class ApplyQueue {
     this.isTracked ||= isTracked(composite);
     for (let entry = this.next; entry !== undefined && entry.slot <= appliedTo; entry = this.next) {
       this.bytes -= ENTRY_OVERHEAD_BYTES + entry.bytes.length;
-      this.#firstIndex++;
+      this.next = this.#entries[++this.#firstIndex];
     }
     if (2 * this.#firstIndex < this.#entries.length) return;
     this.#entries = this.#entries.slice(this.#firstIndex);

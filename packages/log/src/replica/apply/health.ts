@@ -43,47 +43,33 @@ const TRANSITIONS: Readonly<Record<Kind, readonly Kind[]>> = {
 
 /** Whether the state of a replica can be used. Other parts report events, and only this class draws the conclusion. */
 export class Health {
-  #state: HealthState = WELL;
-  #isTorn = false;
-
-  get state(): HealthState {
-    return this.#state;
-  }
-
+  state: HealthState = WELL;
   /** Whether the state contains a part of the next entry. Any kind may be torn, because a read can fail within a step. */
-  get isTorn(): boolean {
-    return this.#isTorn;
-  }
-
+  isTorn = false;
   /** Whether only another state helps. The replica then applies nothing, and gives no peer a snapshot. */
-  get isBroken(): boolean {
-    return this.#state.kind === "diverged" || this.lacksRows;
-  }
+  isBroken = false;
+  failure: CallFailure | null = null;
 
   /** Whether a read of rows has failed. The state was right until then. */
   get lacksRows(): boolean {
-    return this.#state.kind === "damaged" || this.#state.kind === "starved";
+    return this.state.kind === "damaged" || this.state.kind === "starved";
   }
 
   /** Whether the state is that after the last applied entry, so that it may be read and saved. */
   get isIntact(): boolean {
-    return !this.#isTorn && !this.isBroken;
-  }
-
-  get failure(): CallFailure | null {
-    return this.#state.kind === "failed" ? this.#state.failure : null;
+    return !this.isTorn && !this.isBroken;
   }
 
   /** A step has stopped at a call, or with null at a row that it cannot read. */
   stepStopped(failure: CallFailure | null): void {
-    this.#isTorn = true;
+    this.isTorn = true;
     if (failure !== null && !this.isBroken) this.#enter({ kind: "failed", failure });
   }
 
   /** The entry itself may have shown that the state is broken. */
   entryApplied(): void {
-    this.#isTorn = false;
-    if (this.#state.kind === "failed") this.#enter(WELL);
+    this.isTorn = false;
+    if (this.state.kind === "failed") this.#enter(WELL);
   }
 
   diverged(search: Search, mayGoOn: boolean = false): void {
@@ -92,7 +78,7 @@ export class Health {
 
   /** A paused replica goes on with the state that it has. */
   goOn(): void {
-    must(this.#state.kind === "diverged" && this.#state.mayGoOn && !this.#isTorn, "only a paused replica goes on");
+    must(this.state.kind === "diverged" && this.state.mayGoOn && !this.isTorn, "only a paused replica goes on");
     this.#enter(WELL);
   }
 
@@ -106,18 +92,20 @@ export class Health {
 
   /** The same snapshot and log give the same state, so this ends neither a failure nor a divergence. */
   rebuilt(): void {
-    this.#isTorn = false;
+    this.isTorn = false;
     if (this.lacksRows) this.#enter(WELL);
   }
 
   snapshotInstalled(): void {
-    this.#isTorn = false;
+    this.isTorn = false;
     this.#enter(WELL);
   }
 
   #enter(next: HealthState): void {
-    const { kind } = this.#state;
+    const { kind } = this.state;
     must(TRANSITIONS[kind].includes(next.kind), `a replica that is ${kind} does not become ${next.kind}`);
-    this.#state = next;
+    this.state = next;
+    this.isBroken = next.kind === "diverged" || this.lacksRows;
+    this.failure = next.kind === "failed" ? next.failure : null;
   }
 }

@@ -36,7 +36,7 @@ export class SkipAgreement {
     this.startSlot = Math.max(chosenTo, accepted.at(-1)?.slot ?? 0, faulty.at(-1) ?? 0);
     this.#orders = context.skippedSteps.filter(({ slot, index }) => slot > durable.base && index > 0);
     this.#forgetTo = durable.base;
-    this.#barrier = this.#rulings
+    this.#barrier = this.#rulings()
       .filter(({ slot, state }) => slot > durable.base && state === "renounced")
       .reduce<Step>((first, each) => (isBefore(each, first) ? each : first), { slot: Infinity, index: 0 });
   }
@@ -49,7 +49,7 @@ export class SkipAgreement {
     return this.#context.rulings.durable(this.#context.group);
   }
 
-  get #rulings(): readonly Ruling[] {
+  #rulings(): readonly Ruling[] {
     return this.#context.rulings.latest(this.#context.group);
   }
 
@@ -66,15 +66,15 @@ export class SkipAgreement {
       const due = this.#orders.filter((order) => order.slot === slot);
       this.#rule(due.map((order) => ({ ...order, origin, state: "forced", what: "the step that an operator named" })));
       // Otherwise a step that fails for many keys would need one restart for each of them.
-      const following = this.#rulings.filter(
+      const following = this.#rulings().filter(
         (each) => each.slot === slot && due.some((order) => isBefore(order, each)),
       );
       this.#rule(following.map((ruling) => ({ ...ruling, state: "forced" })));
       this.#orders = this.#orders.filter((order) => order.slot > slot);
     }
-    if (this.#rulings.length === 0) return undefined;
+    if (this.#rulings().length === 0) return undefined;
     const skipped = new Set(this.skippedIn(slot));
-    return this.#rulings.find((ruling) => ruling.slot === slot && !skipped.has(ruling.index));
+    return this.#rulings().find((ruling) => ruling.slot === slot && !skipped.has(ruling.index));
   }
 
   /** See `Progress.failedIndex`. */
@@ -151,7 +151,7 @@ export class SkipAgreement {
 
   /** Whether every call at which this replica is stuck in `slot` is skipped, once that is durable. */
   isSkipping(slot: number): boolean {
-    const rulings = this.#rulings.filter((ruling) => ruling.slot === slot);
+    const rulings = this.#rulings().filter((ruling) => ruling.slot === slot);
     const hasOwnFailure = this.#failed.slot === slot && !rulings.some((ruling) => isSame(ruling, this.#failed));
     return !hasOwnFailure && rulings.every(({ state }) => state === "skipped");
   }
@@ -170,14 +170,14 @@ export class SkipAgreement {
 
   /** Stores each ruling, unless this replica has the same or a later one for that call. */
   #rule(rulings: readonly Ruling[]): void {
-    const known = byStep(this.#rulings);
+    const known = byStep(this.#rulings());
     const news = rulings.flatMap((ruling) => {
       const old = known.get(keyOf(ruling));
       const isNew = old === undefined || RULING_STATES.indexOf(old.state) < RULING_STATES.indexOf(ruling.state);
       return isNew ? [{ ...ruling, what: old?.what ?? ruling.what }] : [];
     });
     if (news.length === 0) return;
-    const kept = this.#rulings.filter(({ slot }) => slot > this.#forgetTo);
+    const kept = this.#rulings().filter(({ slot }) => slot > this.#forgetTo);
     this.#context.rulings.set(this.#context.group, [...byStep([...kept, ...news]).values()]);
   }
 }

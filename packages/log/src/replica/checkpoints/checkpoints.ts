@@ -156,7 +156,7 @@ export class Checkpoints {
     return this.#failure?.lacksSpace === true;
   }
 
-  get #isIdle(): boolean {
+  #isIdle(): boolean {
     return this.#operation.kind === "idle";
   }
 
@@ -204,12 +204,12 @@ export class Checkpoints {
    */
   get dueMs(): number {
     const { checkpointQueue, group } = this.#parts.context;
-    return checkpointQueue.isWaiting(group) ? Infinity : this.#startMs;
+    return checkpointQueue.isWaiting(group) ? Infinity : this.#startMs();
   }
 
   /** The same as `dueMs`, but without regard to other groups. */
-  get #startMs(): number {
-    if (!this.#isIdle || this.#findReason() === null || this.#parts.isSuspect()) return Infinity;
+  #startMs(): number {
+    if (!this.#isIdle() || this.#findReason() === null || this.#parts.isSuspect()) return Infinity;
     return this.#failure?.retryAtMs ?? 0;
   }
 
@@ -260,8 +260,8 @@ export class Checkpoints {
   turn(nowMs: number): void {
     const { context } = this.#parts;
     const { checkpointQueue, group } = context;
-    if (this.#pending.frozen !== null && this.#isIdle) this.#dropIfCovered(this.#pending.frozen);
-    const head = nowMs >= this.#startMs ? (this.#pending.frozen?.capture.head ?? this.#createHead()) : null;
+    if (this.#pending.frozen !== null && this.#isIdle()) this.#dropIfCovered(this.#pending.frozen);
+    const head = nowMs >= this.#startMs() ? (this.#pending.frozen?.capture.head ?? this.#createHead()) : null;
     if (head === null) return this.#stopWaiting();
     if (!checkpointQueue.enter(group)) return;
     const reason = this.error === null ? this.#findReason() : "retry";
@@ -291,7 +291,7 @@ export class Checkpoints {
   mend(isRight: boolean, mend: (findAbort: () => QuorateError | null, done: () => void) => void): boolean {
     const { context, applier, inbox, counters } = this.#parts;
     const { group, store } = context;
-    if (!this.#isIdle || this.isInstalling || !store.isOnNewest) return false;
+    if (!this.#isIdle() || this.isInstalling || !store.isOnNewest) return false;
     this.#enter({ kind: "writing", slot: applier.appliedTo, onWritten: null });
     const findAbort = (): QuorateError | null =>
       inbox.isClosed || this.#pending.snapshot !== null ? mendAborted(group) : null;
@@ -444,7 +444,7 @@ export class Checkpoints {
   install(head: SnapshotHead): void {
     const { context, inbox, applier, counters } = this.#parts;
     if (head.slot <= applier.appliedTo || inbox.isClosed) return;
-    if (!this.#isIdle) {
+    if (!this.#isIdle()) {
       this.#pending.snapshot = head;
       return;
     }

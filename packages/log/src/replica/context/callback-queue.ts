@@ -16,20 +16,15 @@ export class CallbackQueue {
   #errors: (QuorateError | null)[] = [];
   #values: unknown[] = [];
   /** Whether `flush` follows without another turn. */
-  #isInTurn = false;
+  isInTurn = false;
 
   /** @param wake - makes sure that the host runs another turn soon. */
   constructor(wake: () => void) {
     this.#wake = wake;
   }
 
-  /** Must be called at the start of a turn that ends with `flush`. */
-  beginTurn(): void {
-    this.#isInTurn = true;
-  }
-
   add<T>(done: Done<T>, error: QuorateError | null, value: T): void {
-    if (this.#callbacks.length === 0 && !this.#isInTurn) this.#wake();
+    if (this.#callbacks.length === 0 && !this.isInTurn) this.#wake();
     this.#callbacks.push(done as Done<unknown>);
     this.#errors.push(error);
     this.#values.push(value);
@@ -45,7 +40,7 @@ export class CallbackQueue {
    * turn.
    */
   flush(): void {
-    this.#isInTurn = false;
+    this.isInTurn = false;
     if (this.#callbacks.length === 0) return;
     const callbacks = this.#callbacks;
     const errors = this.#errors;

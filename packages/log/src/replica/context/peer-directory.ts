@@ -25,7 +25,7 @@ const EMPTY_ANNOUNCEMENT: Announcement = {
 export class PeerDirectory {
   readonly #node: number;
   readonly #peers = new Map<number, AnnouncedPeer>();
-  #ownAnnouncement: Announcement = EMPTY_ANNOUNCEMENT;
+  ownAnnouncement: Announcement = EMPTY_ANNOUNCEMENT;
   /** Every status has them. Null until they are needed. */
   #differences: readonly string[] | null = null;
   /**
@@ -46,10 +46,6 @@ export class PeerDirectory {
     this.#node = node;
   }
 
-  get ownAnnouncement(): Announcement {
-    return this.#ownAnnouncement;
-  }
-
   /** The other nodes that have announced themselves to this process. */
   get nodes(): Iterable<number> {
     return this.#peers.keys();
@@ -60,15 +56,15 @@ export class PeerDirectory {
    * peers.
    */
   setOwnAnnouncement(announcement: Announcement): boolean {
-    if (JSON.stringify(announcement) === JSON.stringify(this.#ownAnnouncement)) return false;
-    this.#ownAnnouncement = announcement;
+    if (JSON.stringify(announcement) === JSON.stringify(this.ownAnnouncement)) return false;
+    this.ownAnnouncement = announcement;
     this.#summarizeAnnouncements();
     return true;
   }
 
   /** Whether this node's log takes no entries, and its own checkpoints may never change that. */
   get isOwnDiskStuck(): boolean {
-    return this.#ownAnnouncement.logExhausted === true && reaches(this.#ownAnnouncement.disk, "overdrawn");
+    return this.ownAnnouncement.logExhausted === true && reaches(this.ownAnnouncement.disk, "overdrawn");
   }
 
   diskOf(peer: number): Shortage | undefined {
@@ -86,7 +82,7 @@ export class PeerDirectory {
    * (the number that identifies a disk). For this node itself, `incarnation` is ignored.
    */
   announcementOf(node: number, incarnation: number): Announcement | null {
-    if (node === this.#node) return this.#ownAnnouncement;
+    if (node === this.#node) return this.ownAnnouncement;
     const peer = this.#peers.get(node);
     return peer !== undefined && peer.from.incarnation === incarnation ? peer.announcement : null;
   }
@@ -96,7 +92,7 @@ export class PeerDirectory {
    * this node if no member has a lower one.
    */
   findLowestLimit(name: string, members: readonly Member[]): { readonly node: number; readonly value: number } {
-    let lowest = { node: this.#node, value: this.#ownAnnouncement.limits[name] ?? Infinity };
+    let lowest = { node: this.#node, value: this.ownAnnouncement.limits[name] ?? Infinity };
     for (const { node, incarnation } of members) {
       const value = this.announcementOf(node, incarnation)?.limits[name] ?? Infinity;
       if (value < lowest.value) lowest = { node, value };
@@ -108,7 +104,7 @@ export class PeerDirectory {
   findOtherNodeJs(): { readonly node: number; readonly nodeJs: string } | null {
     for (const [node, { announcement }] of this.#peers) {
       const { nodeJs } = announcement;
-      if (nodeJs !== undefined && nodeJs !== this.#ownAnnouncement.nodeJs) return { node, nodeJs };
+      if (nodeJs !== undefined && nodeJs !== this.ownAnnouncement.nodeJs) return { node, nodeJs };
     }
     return null;
   }
@@ -125,7 +121,7 @@ export class PeerDirectory {
   }
 
   #summarizeAnnouncements(): void {
-    const all = [this.#ownAnnouncement, ...[...this.#peers.values()].map((peer) => peer.announcement)];
+    const all = [this.ownAnnouncement, ...[...this.#peers.values()].map((peer) => peer.announcement)];
     const lowest = (name: string): number => Math.min(...all.map(({ limits }) => limits[name] ?? Infinity));
     this.#differences = null;
     this.commandBytesLowest = lowest("commandBytesMax");
@@ -137,13 +133,13 @@ export class PeerDirectory {
 
   #describeDifferencesTo(peer: number, peerAnnouncement: Announcement): readonly string[] {
     return [
-      ...findMissingMachines(peerAnnouncement.machines, this.#ownAnnouncement.machines).map((name) =>
+      ...findMissingMachines(peerAnnouncement.machines, this.ownAnnouncement.machines).map((name) =>
         describeMissingMachine(this.#node, peer, name),
       ),
-      ...findMissingMachines(this.#ownAnnouncement.machines, peerAnnouncement.machines).map((name) =>
+      ...findMissingMachines(this.ownAnnouncement.machines, peerAnnouncement.machines).map((name) =>
         describeMissingMachine(peer, this.#node, name),
       ),
-      ...findDifferences(this.#ownAnnouncement.limits, peerAnnouncement.limits).map(([name, ownValue, value]) => {
+      ...findDifferences(this.ownAnnouncement.limits, peerAnnouncement.limits).map(([name, ownValue, value]) => {
         const nodeWithLowerLimit = value < ownValue ? peer : this.#node;
         const lowest = Math.min(value, ownValue);
         const highest = Math.max(value, ownValue);
@@ -152,7 +148,7 @@ export class PeerDirectory {
           `the lower one binds the cluster until node ${nodeWithLowerLimit} is restarted with ${name}=${highest}`
         );
       }),
-      ...findDifferences(this.#ownAnnouncement.settings, peerAnnouncement.settings).map(
+      ...findDifferences(this.ownAnnouncement.settings, peerAnnouncement.settings).map(
         ([name, ownValue, value]) =>
           `node ${this.#node} runs with ${name}=${ownValue}, node ${peer} with ${name}=${value}: their states will ` +
           `diverge. This setting of a log cannot change: restart the node that has a new value with the old one`,

@@ -23,21 +23,27 @@ export class OutputDispatcher {
   readonly #membershipHistory: MembershipHistory;
   readonly #send: (sender: Sender, to: readonly number[], message: Message) => void;
   readonly #wake: () => void;
+  readonly #putOff: () => number | null;
   #appendedSeq = 0;
   #persistedSeq = 0;
   #persistedUnit = 0;
   #reportedSeq = 0;
+  /** When the last write ended, if it has woken nobody. */
+  putOffAtMs: number | null = null;
   /** The highest slot for which this process has made an entry durable. */
   durableSlot = 0;
   messagesSent = 0;
   recordsAppended = 0;
 
+  /** @param putOff - returns the time if the end of a write changes nothing before the next input, and so needs no turn. */
   constructor(
     log: GroupLog,
     membershipHistory: MembershipHistory,
     send: (sender: Sender, to: readonly number[], message: Message) => void,
     wake: () => void,
+    putOff: () => number | null,
   ) {
+    this.#putOff = putOff;
     this.#log = log;
     this.#membershipHistory = membershipHistory;
     this.#send = send;
@@ -49,9 +55,9 @@ export class OutputDispatcher {
     return this.#appendedSeq > this.#persistedSeq;
   }
 
-  /** Whether `takePersisted` has something to return. */
+  /** Whether `takePersisted` has something to return that needs a turn. */
   get hasPersisted(): boolean {
-    return this.#persistedSeq !== this.#reportedSeq;
+    return this.#persistedSeq !== this.#reportedSeq && this.putOffAtMs === null;
   }
 
   /**
@@ -84,7 +90,8 @@ export class OutputDispatcher {
       this.#persistedSeq = seq;
       this.#persistedUnit = unit;
       this.durableSlot = Math.max(this.durableSlot, slot);
-      this.#wake();
+      this.putOffAtMs = this.#putOff();
+      if (this.putOffAtMs === null) this.#wake();
     });
   }
 }

@@ -107,7 +107,7 @@ export class Batcher {
   #readyCount = 0;
   #readyBytes = 0;
   #undecided: UndecidedBatch[] = [];
-  #openBallot: Ballot = 0;
+  openBallot: Ballot = 0;
   #stamper = new LogTimeStamper(0, 0);
   /** Versions of state machines to activate with the next batch; usually none. */
   #activations: readonly Activation[] = [];
@@ -158,10 +158,6 @@ export class Batcher {
     this.#limits = limits;
   }
 
-  get openBallot(): Ballot {
-    return this.#openBallot;
-  }
-
   /** The number of commands that wait for a batch, at the gate or behind it. */
   get waitingCount(): number {
     return this.#readyCount + this.gate.heldCount;
@@ -195,7 +191,7 @@ export class Batcher {
    * `logTimeMs` (see `LogClock`), and advances with this node's monotonic clock.
    */
   startLeading(openBallot: Ballot, logTimeMs: number, nowMs: number, hasActiveMachines: boolean): void {
-    this.#openBallot = openBallot;
+    this.openBallot = openBallot;
     this.#activations = [];
     this.#hasActiveMachines = hasActiveMachines;
     this.#forgetUndecided();
@@ -213,7 +209,7 @@ export class Batcher {
    * leaders decide whether they are chosen.
    */
   stopLeading(): void {
-    this.#openBallot = 0;
+    this.openBallot = 0;
     this.reviews.end();
     this.#forgetUndecided();
     this.#activations = [];
@@ -265,7 +261,7 @@ export class Batcher {
   nextDueMs(nowMs: number, dueMs: number): number {
     if (this.#activations.length > 0) return nowMs;
     if (this.#readyCount > 0) return Math.max(nowMs, this.reviews.dueMs);
-    if (this.#openBallot === 0 || !this.#hasActiveMachines) return Infinity;
+    if (this.openBallot === 0 || !this.#hasActiveMachines) return Infinity;
     const clockStepMs = nowMs + Math.max(0, this.#earliestClockStepMs(dueMs) - this.#stamper.stampMs(nowMs));
     return Math.min(clockStepMs, this.#notes.dueMs, this.orders.batchDueMs);
   }
@@ -287,7 +283,7 @@ export class Batcher {
     isWriting: boolean,
   ): boolean {
     if (!isWriting) this.#diskIdleMs = nowMs;
-    if (this.#openBallot === 0) return false;
+    if (this.openBallot === 0) return false;
     if (this.#activations.length > 0) {
       const activations = this.#activations;
       // If the engine refuses them, the members may change before the next attempt. So `Upgrades`
@@ -326,7 +322,7 @@ export class Batcher {
   batchApplied(tookEffect: boolean): void {
     const batch = this.#undecided.shift();
     if (batch === undefined)
-      throw new Error(`a batch of ballot ${this.#openBallot} was applied that this node did not propose in it`);
+      throw new Error(`a batch of ballot ${this.openBallot} was applied that this node did not propose in it`);
     if (tookEffect) {
       // If no version was in force before, this batch has activated the first ones.
       this.#hasActiveMachines = true;
@@ -371,13 +367,13 @@ export class Batcher {
     activations: readonly Activation[],
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
-    if (propose(this.#openBallot, encodeBatch(stampMs, [], activations, this.#readDateMs())) !== "taken") return false;
+    if (propose(this.openBallot, encodeBatch(stampMs, [], activations, this.#readDateMs())) !== "taken") return false;
     this.#undecided.push({ stampMs, requests: [], ticket: null });
     return true;
   }
 
   #isNoteDue(nowMs: number): boolean {
-    return this.#openBallot !== 0 && (nowMs >= this.orders.batchDueMs || nowMs >= this.#notes.dueMs);
+    return this.openBallot !== 0 && (nowMs >= this.orders.batchDueMs || nowMs >= this.#notes.dueMs);
   }
 
   /** Proposes `requests`, with their review, and a note and an order if these are due. Returns whether the engine accepted them. */
@@ -388,14 +384,14 @@ export class Batcher {
   ): boolean {
     const stampMs = this.#stamper.stampMs(nowMs);
     const dateMs = this.#readDateMs();
-    const review = this.reviews.review(requests, this.#openBallot, stampMs, dateMs, nowMs);
+    const review = this.reviews.review(requests, this.openBallot, stampMs, dateMs, nowMs);
     if (review === "waiting") return false;
     const note = this.#notes.peek(nowMs);
     const order = this.orders.activation;
     const extras = [order, note === null ? null : noteActivation(note), review?.conclude() ?? null];
     const activations = extras.filter((extra) => extra !== null);
     const batch = encodeBatch(stampMs, listCommands(requests), activations, dateMs);
-    if (propose(this.#openBallot, batch) !== "taken") return false;
+    if (propose(this.openBallot, batch) !== "taken") return false;
     review?.keepFor(batch, stampMs);
     if (note !== null) this.#notes.proposed(nowMs);
     if (order !== null) this.orders.proposed(nowMs);

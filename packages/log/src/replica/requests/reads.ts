@@ -110,17 +110,13 @@ export class Reads {
   readonly #queuedReads = new Set<PendingRead>();
   readonly #requestedRounds = new IdMap<ReadRound>();
   #confirmedRounds: ConfirmedRound[] = [];
-  #count = 0;
+  /** The number of waiting reads. */
+  count = 0;
   /** How often a lease expired before the reads that relied on it were answered. */
   leasesLost = 0;
 
   constructor(context: ReadContext) {
     this.#context = context;
-  }
-
-  /** The number of waiting reads. */
-  get count(): number {
-    return this.#count;
   }
 
   add(
@@ -133,11 +129,11 @@ export class Reads {
   ): void {
     const { group, limits, callbacks, turns } = this.#context;
     // Reads that wait for reserved keys count apart, or they could keep out the reads that free these keys.
-    const count = this.#count - this.#blockedReads.length;
+    const count = this.count - this.#blockedReads.length;
     // The backlog of other clients must not keep out a polite one.
     if (count >= limits.readsMax && (count >= 2 * limits.readsMax || !turns.isCrowdedByOthers(callerOf(query))))
       return callbacks.refuse(done, overloaded(group, "readsMax", limits.readsMax, null));
-    this.#count += 1;
+    this.count += 1;
     const read: PendingRead = {
       minRevision,
       machine,
@@ -187,7 +183,7 @@ export class Reads {
 
   /** Answers all reads that can be answered now. Call after the turn has applied its entries. */
   answerReady(nowMs: number): void {
-    if (this.#count === 0) return;
+    if (this.count === 0) return;
     if (this.#blockedReads.length > 0) this.#retryBlockedReads(nowMs);
     if (this.#coldReads.length > 0) this.#retryColdReads(nowMs);
     const staleReads = this.#staleReads;
@@ -350,7 +346,7 @@ export class Reads {
       this.#handleThrown(read, thrown, composite);
       return 0;
     }
-    this.#count -= 1;
+    this.count -= 1;
     const { revision, logTimeMs } = composite;
     this.#context.callbacks.add(read.done, null, { bytes, revision, logTimeMs });
     return bytes.length;
@@ -376,7 +372,7 @@ export class Reads {
       if (!this.#laterReads.delete(read)) return;
       try {
         this.#context.callbacks.add(read.done, null, { bytes: take(), revision, logTimeMs });
-        this.#count -= 1;
+        this.count -= 1;
       } catch (thrown) {
         this.#refuse(read, queryError(read.machine, thrown));
       }
@@ -384,7 +380,7 @@ export class Reads {
   }
 
   #refuse(read: PendingRead, error: QuorateError): void {
-    this.#count -= 1;
+    this.count -= 1;
     this.#context.callbacks.refuse(read.done, error);
   }
 }

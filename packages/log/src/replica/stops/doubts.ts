@@ -124,7 +124,7 @@ export class Doubts {
   }
 
   get dueMs(): number {
-    return Math.min(this.#tellAtMs, this.#mayFetch ? this.#fetchAtMs : Infinity);
+    return Math.min(this.#tellAtMs, this.#mayFetch() ? this.#fetchAtMs : Infinity);
   }
 
   /** Returns the node that has last answered for one of `machines`; 0 if that is not known. */
@@ -248,14 +248,14 @@ export class Doubts {
 
   turn(nowMs: number): void {
     if (nowMs >= this.#tellAtMs) this.#tell(nowMs);
-    if (nowMs < this.#fetchAtMs || !this.#mayFetch) return;
+    if (nowMs < this.#fetchAtMs || !this.#mayFetch()) return;
     const { kind, machines, slotFrom, slotTo, peer } = this.#doubt!.dissent;
     this.#fetchAtMs = Infinity;
     this.#parts.fetch({ kind, machine: machines[0] ?? "", slotFrom, slotTo }, peer, true);
   }
 
   /** A leader first stops what it doubts. The rest of a replay may name this replica as the keeper. */
-  get #mayFetch(): boolean {
+  #mayFetch(): boolean {
     const { context, view, isCurrent } = this.#parts;
     if (this.#doubt === null || this.objections.length > 0 || view.otherMembers.length === 0) return false;
     const stops = this.stops!;

@@ -34,9 +34,9 @@ export const quorumTooSmall: readonly Mutant[] = [
     patches: [
       {
         file: "packages/paxos/src/learner/learner.ts",
-        anchor: "    this.quorums.push(quorumOf(membership.members));",
-        replacement: `    const { isPrepareQuorum, isAcceptQuorum } = this.quorums[0]!;
-    this.quorums.push({ ...quorumOf(membership.members), isPrepareQuorum, isAcceptQuorum });`,
+        anchor: "    this.quorum = quorumOf(this.membership.members);",
+        replacement: `    const { isPrepareQuorum, isAcceptQuorum } = this.quorum ?? quorumOf(this.memberships[0]!.members);
+    this.quorum = { ...quorumOf(this.membership.members), isPrepareQuorum, isAcceptQuorum };`,
       },
     ],
     expects: ["G2", "B4", "C1"],

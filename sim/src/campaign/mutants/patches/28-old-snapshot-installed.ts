@@ -23,7 +23,7 @@ export const oldSnapshotInstalled: readonly Mutant[] = [
       {
         file: "packages/log/src/replica/apply/applier.ts",
         anchor:
-          "    if (slot <= this.#appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.#appliedTo}`);\n",
+          "    if (slot <= this.appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.appliedTo}`);\n",
         replacement: "",
       },
     ],

@@ -26,12 +26,12 @@ export const votesOfStrangers: readonly Mutant[] = [
     patches: [
       {
         file: "packages/paxos/src/learner/learner.ts",
-        anchor: "    this.quorums.push(quorumOf(membership.members));",
-        replacement: `    const fresh = quorumOf(membership.members);
-    const gone = this.quorums[this.quorums.length - 1]!.voters.filter(({ node }) => !fresh.voters.some((voter) => voter.node === node));
-    const all = quorumOf({ ...membership.members, voters: [...fresh.voters, ...gone] });
+        anchor: "    this.quorum = quorumOf(this.membership.members);",
+        replacement: `    const fresh = quorumOf(this.membership.members);
+    const gone = (this.quorum ?? fresh).voters.filter(({ node }) => !fresh.voters.some((voter) => voter.node === node));
+    const all = quorumOf({ ...this.membership.members, voters: [...fresh.voters, ...gone] });
     const { isPrepareQuorum, isAcceptQuorum } = fresh;
-    this.quorums.push({ ...all, isPrepareQuorum, isAcceptQuorum });`,
+    this.quorum = { ...all, isPrepareQuorum, isAcceptQuorum };`,
       },
     ],
     expects: ["G4", "B4"],
