@@ -1,5 +1,5 @@
 import { KV_NAME, kvMachine, type KvShape } from "@quorate/kv";
-import type { BatchCommand, Composite, Reply } from "@quorate/machine";
+import { type BatchCommand, type Composite, DATE_MACHINE, type Reply } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { PlainStore } from "../ghost/plain-store.ts";
 import { BEFORE_COMMANDS, type GhostSessions } from "../ghost/sessions.ts";
@@ -57,6 +57,9 @@ export class StoreChecker extends Checker {
       if (settled.isNew) revision = settled.settlement.revision;
       this.#checkResult(`slot ${entry.slot}, at node ${node}`, index, command, settled, logTimeMs);
       this.#store.endSessions(this.#sessions.endedBy(index), revision);
+      // The leader's date is followed by another clock step, which deletes keys that the first has left.
+      if (command.machine === DATE_MACHINE && command.request.session === 0)
+        this.#store.deleteExpired(logTimeMs, revision + 1, composite.limits[EXPIRIES_LIMIT]);
     }
   }
 
