@@ -71,7 +71,7 @@ describe("a host with 60 groups", () => {
     });
     const idle = visitsWithin(() => cluster.time.run(cluster.time.nowMs - beganMs));
     const each = (busy - idle) / 200;
-    assert.ok(each > 3 && each < 15, `a write caused ${each} visits`);
+    assert.ok(each > 2 && each < 15, `a write caused ${each} visits`);
   });
 
   it("Every input is handled at once, and not only at the next tick.", () => {

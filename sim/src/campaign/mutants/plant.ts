@@ -48,7 +48,8 @@ export async function withPlanted<T>(
         filter: (path) => !/[/\\](dist|node_modules)$/u.test(path),
       });
     }
-    writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "module", private: true }));
+    // Its exports let a test import the copy as "quorate".
+    cpSync(join(ROOT, "package.json"), join(folder, "package.json"));
     linkModules(folder, sources);
     for (const patch of patches) plant(folder, patch);
     return await run(folder);
