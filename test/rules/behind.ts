@@ -6,16 +6,21 @@ const MEMORY = "test/log/host/short-memory.slow.test.ts";
 
 /** Removals of the rules on replicas that are behind. */
 export const BEHIND: readonly Removal[] = [
-  removal(62, "a start inherits a range that ends below its snapshot", RESTARTS, [
+  removal(62, "a start inherits a range that ends below its snapshot", "test/log/wal/group-part.test.ts", [
     "log/src/wal/group-part.ts",
     "vouched.to >= snapshotSlot",
     "vouched.to >= 0",
   ]),
-  removal(62, "a replica vouches for the slots that it has copied", RESTARTS, [
-    "log/src/replica/checkpoints/checkpoints.ts",
-    "Math.max(this.chosenAbove, this.#skippedSlot) + 1",
-    "this.#skippedSlot + 1",
-  ]),
+  removal(
+    62,
+    "a replica vouches for the slots that it has copied",
+    "test/log/replica/checkpoints/checkpoints.test.ts",
+    [
+      "log/src/replica/checkpoints/checkpoints.ts",
+      "Math.max(this.chosenAbove, this.#skippedSlot) + 1",
+      "this.#skippedSlot + 1",
+    ],
+  ),
   removal(62, "a start trusts a damaged log", RESTARTS, [
     "log/src/wal/wal.ts",
     "if (recovery.faults.length > 0) recovery.parts",

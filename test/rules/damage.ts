@@ -4,7 +4,6 @@ import { removal } from "./rows.ts";
 const SCHEDULES = "test/paxos/lost-promises.slow.test.ts";
 const FOUND_SCHEDULES = "test/paxos/found-schedules.test.ts";
 const RECOVERIES = "test/paxos/vote-recovery.test.ts";
-const FILES = "test/model/files.test.ts";
 const LOG = "test/log/wal/damage-model.slow.test.ts";
 const WAL_MODEL = "test/log/wal/model.test.ts";
 const VOTE_RECOVERY = "paxos/src/acceptor/vote-recovery.ts";
@@ -51,7 +50,7 @@ export const DAMAGE: readonly Removal[] = [
     "if (this.survey.polled === null) this.beginRead();",
     "if (this.readNumber === 0) this.beginRead();",
   ]),
-  removal(58, "the log is not scrubbed", FILES, [
+  removal(58, "the log is not scrubbed", "test/log/host/upkeep/log-scrubber.test.ts", [
     "log/src/host/upkeep/log-scrubber.ts",
     "this.dueMs = clock.nowMs() + findPauseMs();",
     "this.dueMs = clock.nowMs() + Infinity;",
@@ -66,7 +65,11 @@ export const DAMAGE: readonly Removal[] = [
     "const at = offsets[index - first]!;",
     "const at = wanted[index]!.offset;\nconst isStale = (_index: number): boolean => offsets.length === 0;",
   ]),
-  removal(59, "the log writes no witnesses", FILES, ["log/src/wal/wal.ts", "this.#parts.size > 1", "false"]),
+  removal(59, "the log writes no witnesses", "test/log/wal/witness.test.ts", [
+    "log/src/wal/wal.ts",
+    "this.#parts.size > 1",
+    "false",
+  ]),
   removal(59, "a witness clears a group whose last record is in the first lost sector", LOG, [
     "log/src/wal/group-facts.ts",
     "last.sector >= doubt.fromSector",

@@ -233,7 +233,7 @@ export const ENGINE: readonly Removal[] = [
         replacement: "    this.prepareRequests.askMissing();",
       },
     ],
-    test: REGRESSIONS,
+    test: SCENARIOS,
   },
   {
     rule: 12,

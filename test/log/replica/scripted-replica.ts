@@ -42,6 +42,7 @@ export function startReplica({
     proposeResult: "taken",
     sent: [],
     logError: null,
+    vouched: null,
   };
   /** What every output repeats, until one changes it. */
   const standing = {
@@ -100,7 +101,7 @@ export function startReplica({
     log: {
       slotFirst: 1,
       append: nothing,
-      vouchFor: nothing,
+      vouchFor: (from, to) => void (world.vouched = [from, to]),
       findChosenAbove: (slot) => slot,
       entries: (slot, _to, _bytesMax, done) => done(world.logError, [batchAt(slot)]),
     },

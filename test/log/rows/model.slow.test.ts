@@ -186,3 +186,21 @@ test("tables agree with plain maps, wherever their rows are, and whatever become
     { seed: 1, numRuns: 150 },
   );
 });
+
+test("a scan finds a row that was deleted, skipped, written again and evicted", (t) => {
+  t.after(lowerKnobs(TINY_KNOBS));
+  const model = new Model(0);
+  const saveAndEvict = (): void => {
+    model.checkpoint(false, null);
+    model.work(1_000);
+    model.markSaved(1e6);
+    for (let round = 0; round < 3; round++) model.evict(80);
+  };
+  model.set(KEYS.map((name) => [name, "first"]));
+  saveAndEvict();
+  model.set(["k2", "k20"].map((name) => [name, null]));
+  model.scan("", "", false);
+  model.set([["k20", "second"]]);
+  saveAndEvict();
+  model.scan("", "", false);
+});

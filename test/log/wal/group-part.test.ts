@@ -71,6 +71,15 @@ test("a checkpoint that is tried again and again vouches once, so it does not fi
   assert.deepEqual([vouch(1), vouch(2)], [unit, unit + 1]);
 });
 
+test("the vouched slots count as chosen only if they reach up to the snapshot (rule 62)", () => {
+  const log = new Process();
+  log.write(1, ...[1, 2, 3].map((slot) => accepted(slot, 7)));
+  const part = log.opened.wal.group(1);
+  part.vouchFor(2, 3);
+  log.turns.run();
+  assert.deepEqual([part.findChosenAbove(3), part.findChosenAbove(4)], [1, 4]);
+});
+
 test("an entry that leaves the cache is freed only if it was released, and no reader has ever got it", () => {
   const length = 9_000;
   const log = new Process(null, { ...SMALL, segmentBytes: 1 << 17, unitBytesMax: 1 << 16, cacheBytesMax: 50_000 });

@@ -146,6 +146,15 @@ test("a snapshot is installed after the checkpoint in progress, and trims the lo
   assert.deepEqual([appliedTo, checkpointTo, replica.isInstalling, calls.take("trim")], [9, 9, false, ["trim 9"]]);
 });
 
+test("a checkpoint vouches for no slot that came with a peer's snapshot (rule 62)", () => {
+  const { replica, world, settle, applyTo, save, receive } = start();
+  replica.installSnapshot(receive(9));
+  settle();
+  applyTo(12);
+  save();
+  assert.deepEqual(world.vouched, [10, 12]);
+});
+
 test("a snapshot does not replace a state that has reached its slot before or during the read", () => {
   const { replica, settle, applyTo, receive } = start();
   const head = receive(9);
