@@ -55,14 +55,14 @@ export class Groups {
   dueMs: number = Infinity;
   readonly #context: GroupsContext;
   readonly #requestedGroups = new Set<number>();
-  readonly replicas: Map<number, GroupReplica> = new Map<number, GroupReplica>();
+  readonly replicas: Map<number, GroupReplica> = new Map();
   /** By group: the slot of the last snapshot that was unreadable. */
   readonly #damagedSlots = new Map<number, number>();
   /** Why groups could not be opened. */
   readonly #failures = new Map<number, QuorateError>();
   /** The replicas that were removed from their groups in this turn, and that must leave now. */
   readonly #removed = new Map<number, KeptOptions>();
-  /** The options of the replicas in `#replicas`. */
+  /** The options of the replicas in `replicas`. */
   readonly #options = new Map<number, KeptOptions>();
   readonly #leaving: LeavingGroups;
   readonly #checkpointQueue: CheckpointQueue;

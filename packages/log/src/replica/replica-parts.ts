@@ -130,8 +130,7 @@ export function createReplicaParts(
   const inbox = new Inbox(context, intake, counters);
   const admission = new Admission(context, view, batcher, fullDisk, applier);
   const send = createSend(context, intake, () => parts);
-  const putOff = (): number | null =>
-    engine.awaitsOtherVotes === true && batcher.waitingCount === 0 ? context.clock.nowMs() : null;
+  const putOff = createPutOff(context, engine, batcher);
   const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wakeForSlot, putOff);
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
@@ -148,6 +147,11 @@ export function createReplicaParts(
   const serving = { admission, rounds, entrySupplier, fullDisk, memoryPause, shortcut, upgrades };
   const parts: ReplicaParts = { ...stateParts, ...serving, ...keepers, logClock, nodeReports };
   return parts;
+}
+
+/** The end of the leader's write needs no turn while the slot lacks another vote, and no command waits (rule 67). */
+function createPutOff({ clock }: ReplicaContext, engine: Engine, batcher: Batcher): () => number | null {
+  return () => (engine.awaitsOtherVotes === true && batcher.waitingCount === 0 ? clock.nowMs() : null);
 }
 
 /** Returns the function that sends the messages of the engine, except those that this replica cannot stand by now. */
