@@ -75,13 +75,14 @@ test("a node reports and records its Node.js, and replays no command of a room a
   assert.equal(second.status().nodeJs, process.versions.node);
 });
 
-test("a node whose room differs names its key, and takes the state of the majority", async () => {
+test("a follower whose room differs names its key, and takes the state of the majority", async () => {
   const peers = Object.fromEntries((await freePorts(3)).map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const rooms = roomsWith((amount) => amount);
   let onError: (error: QuorateError) => void = () => undefined;
   const reported = new Promise<QuorateError>((resolve) => (onError = resolve));
+  let faulty = 0;
   const start = (id: number): ReturnType<typeof createNode> => {
-    const machine = id === 3 ? roomsWith((amount) => (amount === 7 ? 8 : amount)) : rooms;
+    const machine = roomsWith((amount) => (id === faulty && amount === 7 ? 8 : amount));
     return createNode({
       cluster: "differ",
       id,
@@ -95,10 +96,13 @@ test("a node whose room differs names its key, and takes the state of the majori
   const nodes = await Promise.all([1, 2, 3].map(start));
   try {
     const client = nodes[0]!.keyed(rooms);
-    for (const key of ["ann", "bob", "eve"]) await client.at(key).call(key === "bob" ? 7 : 1);
+    await client.at("ann").call(1);
+    // A leader has answered from its state, so its difference would stop the machine (stop rule 4).
+    faulty = 1 + nodes.findLastIndex((node) => node.status().ledGroups === 0);
+    for (const key of ["bob", "eve"]) await client.at(key).call(key === "bob" ? 7 : 1);
     const { code, detail } = await reported;
-    assert.deepEqual([code, detail["node"], detail["machine"], detail["key"]], ["DIVERGED", 3, "rooms", "bob"]);
-    assert.equal(await client.at("bob").read(null, { at: 3 }), 7);
+    assert.deepEqual([code, detail["node"], detail["machine"], detail["key"]], ["DIVERGED", faulty, "rooms", "bob"]);
+    assert.equal(await client.at("bob").read(null, { at: faulty }), 7);
   } finally {
     await Promise.all(nodes.map((node) => node.close()));
   }
