@@ -1,3 +1,4 @@
+// Bounds the function calls of a lone caller and of idle nodes. In virtual time, they hardly vary between runs.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Session } from "node:inspector/promises";

@@ -46,7 +46,7 @@ const UTF8_BYTES_MAX = 3;
  * argument of an item is its value or its length. An argument below 24 is part of the first byte.
  */
 const LEAST_ARGUMENTS = [24, 0x100, 0x10000, 0x100000000] as const;
-/** By length. An array that begins without nulls is one of integers for V8, which converts it at a high cost. */
+/** Arrays of nulls to copy, by length. V8 would make a new array for integers, and convert it at its first other item. */
 const BLANKS = Array.from({ length: 16 }, (_, length): unknown[] => new Array<unknown>(length).fill(null));
 const utf8Encoder = new TextEncoder();
 const floatBytes = new Uint8Array(8);

@@ -212,10 +212,8 @@ export class EngineRounds {
 
   #applyAll(nowMs: number): boolean {
     const { context, engine, applier, batcher, queue, audits } = this.#parts;
-    queue.isReplayPaused = false;
-    if (queue.next === undefined) return false;
     const auditMsBefore = audits.spentMs;
-    const beganMs = context.clock.nowMs();
+    const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
     const untilMs = (queue.isReplaying ? nowMs : beganMs) + APPLY_MS_PER_ROUND;
     this.isApplying = true;
     try {

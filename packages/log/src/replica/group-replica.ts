@@ -521,6 +521,7 @@ export class GroupReplica implements Replica {
     const { chosenTo } = view;
     const { appliedTo } = applier;
     const { openBallot } = batcher;
+    // A write that has ended without a turn comes before `tick`, which would take it for a stalled one.
     const { putOffAtMs } = dispatcher;
     const earlier = putOffAtMs === null ? null : dispatcher.takePersisted();
     if (earlier !== null) this.#engine.persisted(earlier.seq, earlier.unit, putOffAtMs!);

@@ -1,4 +1,4 @@
-/** Up to this size, a copy costs less than a second buffer in the write, and comes from the pool of `Buffer`. */
+/** Up to this size, the frame comes from the pool of `Buffer`, so it needs no memory of its own. */
 export const SHORT_MESSAGE_BYTES_MAX = 4_000;
 
 const FINAL_BINARY = 0x82;
@@ -10,7 +10,7 @@ const MASK_BYTES = 4;
 /**
  * Returns a short binary message as one WebSocket frame (RFC 6455, section 5.2).
  *
- * It exists for speed: `ws` corks the connection and writes two buffers, which costs as much as the system call.
+ * It exists for speed: `ws` corks the connection and writes the head and the payload as two buffers.
  *
  * @param hasZeroMask - a client must name a mask. One of zeros leaves the payload as it is.
  */

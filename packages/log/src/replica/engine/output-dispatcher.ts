@@ -35,7 +35,7 @@ export class OutputDispatcher {
   messagesSent = 0;
   recordsAppended = 0;
 
-  /** @param putOff - returns the time if the end of a write changes nothing before the next input, and so needs no turn. */
+  /** @param putOff - called when a write ends. Returns the present time if that needs no turn, and null if it does. */
   constructor(
     log: GroupLog,
     membershipHistory: MembershipHistory,
